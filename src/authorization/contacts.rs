@@ -15,7 +15,7 @@ use crate::storage::side_files::CONTACTS;
 use crate::values::id::NodeId;
 use crate::values::time::{Seconds, Timestamp};
 
-/// An installation's last contacts with the group, by this machine's clock. It is not part of the stable API.
+/// An installation's last contacts with the group, by this machine's clock.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Contacts {
     /// The term of `servers` and `inherited`. They are ignored in any other term.

@@ -15,7 +15,7 @@ use crate::values::time::{Seconds, Timestamp};
 /// A stored time advances only in steps of at least this length, so that few exchanges cost a write.
 const RESOLUTION: Seconds = Seconds::MINUTE;
 
-/// When an installation last reached the group. It is not part of the stable API.
+/// When an installation last reached the group.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Exchanges {

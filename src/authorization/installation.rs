@@ -131,34 +131,6 @@ impl Installation {
         Marker::Copy.create(&self.dir, &Note::default())
     }
 
-    /// Returns whether the directory is marked as a copy, or is an export to which nothing has been appended.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_marked_copy(&self) -> bool {
-        let Ok(names) = markers::names(&self.dir) else {
-            return false;
-        };
-        let is_unchanged_export = |name: &String| match Marker::parse(name) {
-            Some(Marker::Export(entries)) => {
-                let next = LedgerFiles::of_dir(&self.dir).find(entries.saturating_add(1));
-                !matches!(next, Ok(Some(_)))
-            }
-            _ => false,
-        };
-        match Role::of(&names) {
-            Role::Copy => true,
-            Role::Host => names.iter().any(is_unchanged_export),
-            Role::Replica | Role::ClusterNode => false,
-        }
-    }
-
-    /// The name of the file that [marks a copy](Self::mark_copy), for a copy that is written to an archive.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn copy_marker() -> String {
-        Marker::Copy.name()
-    }
-
     /// Marks the ledger as the host's export of `entries` entries. It counts as a copy until an entry is appended.
     pub fn mark_export(&self, entries: u64) -> io::Result<()> {
         self.replace(Marker::Export(entries), &Note::default())
@@ -287,79 +259,6 @@ impl Installation {
         Ok(blocks.collect())
     }
 
-    /// Copies the blocks of `other` that this installation lacks, and returns them.
-    #[doc(hidden)]
-    pub fn copy_blocks(&self, other: &Self) -> io::Result<Vec<Block>> {
-        let own = self.markers()?;
-        let mut blocks = other.blocks()?;
-        blocks.retain(|block| !own.contains(&Marker::Block(block.digest)));
-        for marker in blocks.iter().map(|block| Marker::Block(block.digest)) {
-            marker.create(&self.dir, &marker.note(&other.dir))?;
-        }
-        Ok(blocks)
-    }
-
-    /// Enforces `denials`, and removes the other pending stops for which `is_judged` returns true. A stop that the
-    /// caller does not know stays in force, because another process may have been unable to store its statements.
-    #[doc(hidden)]
-    pub fn set_pending(
-        &self,
-        denials: &[PendingDenial],
-        is_judged: impl Fn(ProposalId) -> bool,
-        now: Timestamp,
-    ) {
-        let present = self.markers().unwrap_or_default();
-        let mut wanted = Vec::new();
-        for (marker, mut note) in denials.iter().map(PendingDenial::marker) {
-            note.at = Some(now);
-            if !present.contains(&marker) && marker.create(&self.dir, &note).is_err() {
-                marker.set_in_memory(&self.dir, Some(note));
-            }
-            wanted.push(marker);
-        }
-
-        let is_over = |marker| {
-            matches!(marker, Marker::Pending(stop) if is_judged(stop.by))
-                && !wanted.contains(&marker)
-        };
-        for marker in present {
-            if let Marker::Pending(stop) = marker
-                && is_over(marker)
-                && let Some(past) = stop.ended_at(now, &marker.note(&self.dir))
-            {
-                // If this fails, the stop must end all the same.
-                let _ = marker.rename(&self.dir, Marker::WasPending(past));
-            }
-        }
-        self.discard(is_over);
-    }
-
-    /// Sets or clears the marker for a complete stop that could not be stored. It makes grants unavailable in every
-    /// process of this directory, because an installation that can't store one stop can't be trusted to store the next.
-    #[doc(hidden)]
-    pub fn set_unstored_stop(&self, is_unstored: bool) {
-        let marker = Marker::UnstoredStop;
-        if !is_unstored {
-            self.discard(|other| other == marker);
-        } else if marker.create(&self.dir, &Note::default()).is_err() {
-            marker.set_in_memory(&self.dir, Some(Note::default()));
-        }
-    }
-
-    /// Reserves a few empty files, so that a denial can still be stored when the disk has no free inodes.
-    #[doc(hidden)]
-    pub fn reserve_inodes(&self) -> io::Result<()> {
-        markers::create_spares(&self.dir)
-    }
-
-    /// Returns whether a complete stop could not be stored.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn has_unstored_stop(&self) -> bool {
-        let markers = self.markers().unwrap_or_default();
-        markers.contains(&Marker::UnstoredStop)
-    }
-
     /// As [`unblock_at`](Self::unblock_at), by the machine's clock.
     pub fn unblock(&self, subject: &Subject) -> io::Result<bool> {
         self.unblock_at(subject, system_time())
@@ -454,6 +353,103 @@ impl Installation {
                 marker.set_in_memory(&self.dir, None);
             }
         }
+    }
+}
+
+#[doc(hidden)]
+impl Installation {
+    /// Returns whether the directory is marked as a copy, or is an export to which nothing has been appended.
+    #[must_use]
+    pub fn is_marked_copy(&self) -> bool {
+        let Ok(names) = markers::names(&self.dir) else {
+            return false;
+        };
+        let is_unchanged_export = |name: &String| match Marker::parse(name) {
+            Some(Marker::Export(entries)) => {
+                let next = LedgerFiles::of_dir(&self.dir).find(entries.saturating_add(1));
+                !matches!(next, Ok(Some(_)))
+            }
+            _ => false,
+        };
+        match Role::of(&names) {
+            Role::Copy => true,
+            Role::Host => names.iter().any(is_unchanged_export),
+            Role::Replica | Role::ClusterNode => false,
+        }
+    }
+
+    /// The name of the file that [marks a copy](Self::mark_copy), for a copy that is written to an archive.
+    #[must_use]
+    pub fn copy_marker() -> String {
+        Marker::Copy.name()
+    }
+
+    /// Copies the blocks of `other` that this installation lacks, and returns them.
+    pub fn copy_blocks(&self, other: &Self) -> io::Result<Vec<Block>> {
+        let own = self.markers()?;
+        let mut blocks = other.blocks()?;
+        blocks.retain(|block| !own.contains(&Marker::Block(block.digest)));
+        for marker in blocks.iter().map(|block| Marker::Block(block.digest)) {
+            marker.create(&self.dir, &marker.note(&other.dir))?;
+        }
+        Ok(blocks)
+    }
+
+    /// Enforces `denials`, and removes the other pending stops for which `is_judged` returns true. A stop that the
+    /// caller does not know stays in force, because another process may have been unable to store its statements.
+    pub fn set_pending(
+        &self,
+        denials: &[PendingDenial],
+        is_judged: impl Fn(ProposalId) -> bool,
+        now: Timestamp,
+    ) {
+        let present = self.markers().unwrap_or_default();
+        let mut wanted = Vec::new();
+        for (marker, mut note) in denials.iter().map(PendingDenial::marker) {
+            note.at = Some(now);
+            if !present.contains(&marker) && marker.create(&self.dir, &note).is_err() {
+                marker.set_in_memory(&self.dir, Some(note));
+            }
+            wanted.push(marker);
+        }
+
+        let is_over = |marker| {
+            matches!(marker, Marker::Pending(stop) if is_judged(stop.by))
+                && !wanted.contains(&marker)
+        };
+        for marker in present {
+            if let Marker::Pending(stop) = marker
+                && is_over(marker)
+                && let Some(past) = stop.ended_at(now, &marker.note(&self.dir))
+            {
+                // If this fails, the stop must end all the same.
+                let _ = marker.rename(&self.dir, Marker::WasPending(past));
+            }
+        }
+        self.discard(is_over);
+    }
+
+    /// Sets or clears the marker for a complete stop that could not be stored. It makes grants unavailable in every
+    /// process of this directory, because an installation that can't store one stop can't be trusted to store the next.
+    pub fn set_unstored_stop(&self, is_unstored: bool) {
+        let marker = Marker::UnstoredStop;
+        if !is_unstored {
+            self.discard(|other| other == marker);
+        } else if marker.create(&self.dir, &Note::default()).is_err() {
+            marker.set_in_memory(&self.dir, Some(Note::default()));
+        }
+    }
+
+    /// Reserves a few empty files, so that a denial can still be stored when the disk has no free inodes.
+    pub fn reserve_inodes(&self) -> io::Result<()> {
+        markers::create_spares(&self.dir)
+    }
+
+    /// Returns whether a complete stop could not be stored.
+    #[must_use]
+    pub fn has_unstored_stop(&self) -> bool {
+        let markers = self.markers().unwrap_or_default();
+        markers.contains(&Marker::UnstoredStop)
     }
 }
 

@@ -173,13 +173,6 @@ impl PinnedHeads {
         Self { dir: dir.into() }
     }
 
-    /// The user's state directory.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn dir(&self) -> &Path {
-        &self.dir
-    }
-
     /// The head that was last seen in the ledger directory `path`.
     ///
     /// # Errors
@@ -212,25 +205,6 @@ impl PinnedHeads {
             .try_for_each(|pinned| pinned.verify(found, files))
     }
 
-    /// As [`verify`](Self::verify), but a rollback is not an error: this returns the latest pinned head that the ledger
-    /// lacks.
-    #[doc(hidden)]
-    pub fn missing_from<S: Storage>(
-        &self,
-        path: &Path,
-        found: &PinnedHead,
-        files: &LedgerFiles<S>,
-    ) -> Result<Option<PinnedHead>, HeadError> {
-        let mut missing = Vec::new();
-        for pinned in self.applicable(path, found.ledger)? {
-            match pinned.verify(found, files) {
-                Err(error) if error.is_rollback() => missing.push(pinned),
-                verified => verified?,
-            }
-        }
-        Ok(missing.into_iter().max_by_key(|head| (head.term, head.seq)))
-    }
-
     pub(crate) fn applicable(
         &self,
         path: &Path,
@@ -253,13 +227,63 @@ impl PinnedHeads {
         advance_file(self.ledger_file(head.ledger), head, is_copy)
     }
 
+    /// Removes the heads of a path and of a ledger, and the snapshot, after a deliberate rollback.
+    ///
+    /// # Errors
+    /// If a file can't be removed.
+    pub fn forget(&self, path: &Path, ledger: Option<LedgerId>) -> io::Result<()> {
+        SnapshotDir(self.snapshot_dir(path)).discard()?;
+        files::remove_if_there(&self.path_file(path))?;
+        // An open ledger knows its directory by the resolved path.
+        files::remove_if_there(&self.path_file(&files::resolve(path)))?;
+        ledger.map_or(Ok(()), |ledger| {
+            files::remove_if_there(&self.ledger_file(ledger))
+        })
+    }
+
+    fn ledger_file(&self, ledger: LedgerId) -> PathBuf {
+        self.dir.join("ledgers").join(format!("{ledger}.json"))
+    }
+
+    /// Symlinks are not resolved, so that the pin is still found when a link to the ledger dangles.
+    fn path_file(&self, path: &Path) -> PathBuf {
+        let name = name_of(path);
+        self.dir.join("paths").join(format!("{name}.json"))
+    }
+}
+
+#[doc(hidden)]
+impl PinnedHeads {
+    /// The user's state directory.
+    #[must_use]
+    pub fn dir(&self) -> &Path {
+        &self.dir
+    }
+
+    /// As [`verify`](Self::verify), but a rollback is not an error: this returns the latest pinned head that the ledger
+    /// lacks.
+    pub fn missing_from<S: Storage>(
+        &self,
+        path: &Path,
+        found: &PinnedHead,
+        files: &LedgerFiles<S>,
+    ) -> Result<Option<PinnedHead>, HeadError> {
+        let mut missing = Vec::new();
+        for pinned in self.applicable(path, found.ledger)? {
+            match pinned.verify(found, files) {
+                Err(error) if error.is_rollback() => missing.push(pinned),
+                verified => verified?,
+            }
+        }
+        Ok(missing.into_iter().max_by_key(|head| (head.term, head.seq)))
+    }
+
     /// Compares a copy that is only displayed with the head that was last seen of its ledger, in any directory. Returns
     /// that head if the copy is older.
     ///
     /// # Errors
     /// A [mismatch](HeadError::is_mismatch) if the copy is not older and lacks that head, or as
     /// [`of_path`](Self::of_path).
-    #[doc(hidden)]
     pub fn compare_copy<S: Storage>(
         &self,
         found: &PinnedHead,
@@ -277,7 +301,6 @@ impl PinnedHeads {
     ///
     /// # Errors
     /// As [`advance`](Self::advance).
-    #[doc(hidden)]
     pub fn advance_copy(&self, head: &PinnedHead) -> Result<(), HeadError> {
         if self
             .of_ledger(head.ledger)?
@@ -289,7 +312,6 @@ impl PinnedHeads {
     }
 
     /// Makes the heads that this process has pinned durable. It is a step of its own, so that no denial waits for it.
-    #[doc(hidden)]
     pub fn sync(&self) -> Result<(), HeadError> {
         for file in UNSYNCED.take_under(&self.dir) {
             let _timed = TimedWrite::begin();
@@ -304,7 +326,6 @@ impl PinnedHeads {
     }
 
     /// A warning for each pin that was found empty since the last call.
-    #[doc(hidden)]
     pub fn take_warnings(&self) -> impl Iterator<Item = String> + use<> {
         EMPTIED.take_under(&self.dir).into_iter().map(|file| {
             let file = file.display();
@@ -312,22 +333,7 @@ impl PinnedHeads {
         })
     }
 
-    /// Removes the heads of a path and of a ledger, and the snapshot, after a deliberate rollback.
-    ///
-    /// # Errors
-    /// If a file can't be removed.
-    pub fn forget(&self, path: &Path, ledger: Option<LedgerId>) -> io::Result<()> {
-        SnapshotDir(self.snapshot_dir(path)).discard()?;
-        files::remove_if_there(&self.path_file(path))?;
-        // An open ledger knows its directory by the resolved path.
-        files::remove_if_there(&self.path_file(&files::resolve(path)))?;
-        ledger.map_or(Ok(()), |ledger| {
-            files::remove_if_there(&self.ledger_file(ledger))
-        })
-    }
-
     /// The directory for the snapshot of the ledger directory `path`.
-    #[doc(hidden)]
     #[must_use]
     pub fn snapshot_dir(&self, path: &Path) -> PathBuf {
         let name = name_of(&files::resolve(path));
@@ -336,7 +342,6 @@ impl PinnedHeads {
 
     /// Removes the snapshots whose ledgers are gone, and those that a killed process left unfinished. The pinned heads
     /// stay, so that an older ledger in the same place is still detected.
-    #[doc(hidden)]
     pub fn remove_abandoned_snapshots(&self) {
         let dir = self.dir.join("snapshots");
         for name in files::list(&dir).unwrap_or_default() {
@@ -347,16 +352,6 @@ impl PinnedHeads {
                 let _ = snapshot.remove_abandoned_draft();
             }
         }
-    }
-
-    fn ledger_file(&self, ledger: LedgerId) -> PathBuf {
-        self.dir.join("ledgers").join(format!("{ledger}.json"))
-    }
-
-    /// Symlinks are not resolved, so that the pin is still found when a link to the ledger dangles.
-    fn path_file(&self, path: &Path) -> PathBuf {
-        let name = name_of(path);
-        self.dir.join("paths").join(format!("{name}.json"))
     }
 }
 

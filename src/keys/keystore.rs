@@ -187,25 +187,6 @@ impl KeyStore {
         }
     }
 
-    /// The directory whose subdirectory `journal` holds the signing journals.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn journal_dir(&self) -> &Path {
-        self.journal_dir.as_deref().unwrap_or(&self.dir)
-    }
-
-    /// The file that [`open_journal`](Self::open_journal) would continue, or else create.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn journal_path(&self, key: &PublicKey) -> PathBuf {
-        let own = SigningJournal::path_in(self.journal_dir(), key);
-        let inherited = SigningJournal::path_in(&self.dir, key);
-        if !own.exists() && inherited.exists() {
-            return inherited;
-        }
-        own
-    }
-
     /// The directory, where [signing journals](super::SigningJournal) live too.
     #[must_use]
     pub fn dir(&self) -> &Path {
@@ -345,24 +326,6 @@ impl KeyStore {
         Ok(keys)
     }
 
-    /// The keys with a damaged file that [`list`](Self::list) does not fail for, each with its problem.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn damaged(&self) -> Vec<(String, KeyStoreError)> {
-        let problem = |name: &str| {
-            let path = self.secret_path(name).ok()?;
-            if secret_status(&path).ok()? == StoredSecret::Missing && path.exists() {
-                let problem = "the file holds no private key; restore it from a backup".to_owned();
-                return Some(KeyStoreError::Malformed { path, problem });
-            }
-            self.read_public(name).err()
-        };
-        let names = self.names().unwrap_or_default().into_iter();
-        names
-            .filter_map(|name| problem(&name).map(|error| (name, error)))
-            .collect()
-    }
-
     /// The public key export of a key. If its file is damaged, it is derived from a private key without a passphrase.
     ///
     /// # Errors
@@ -372,21 +335,6 @@ impl KeyStore {
             let key = self.load(name, || Ok(None)).map_err(|_| error)?;
             self.export_of(name, &key)
         })
-    }
-
-    /// What the public file of a loaded key should hold.
-    #[doc(hidden)]
-    pub fn export_of(
-        &self,
-        name: &str,
-        key: &SigningKey,
-    ) -> Result<PublicKeyExport, KeyStoreError> {
-        let mut export = PublicKeyExport::new(key.public_key(), name);
-        match self.machine_keys().public(name) {
-            Err(KeyStoreError::NotFound(_)) => {}
-            machine => export.machine_key = Some(machine?.key),
-        }
-        Ok(export)
     }
 
     fn read_public(&self, name: &str) -> Result<PublicKeyExport, KeyStoreError> {
@@ -509,6 +457,57 @@ impl KeyStore {
     fn path(&self, name: &str, suffix: &str) -> Result<PathBuf, KeyStoreError> {
         check_name(name)?;
         Ok(self.dir.join(format!("{name}{suffix}")))
+    }
+}
+
+#[doc(hidden)]
+impl KeyStore {
+    /// The directory whose subdirectory `journal` holds the signing journals.
+    #[must_use]
+    pub fn journal_dir(&self) -> &Path {
+        self.journal_dir.as_deref().unwrap_or(&self.dir)
+    }
+
+    /// The file that [`open_journal`](Self::open_journal) would continue, or else create.
+    #[must_use]
+    pub fn journal_path(&self, key: &PublicKey) -> PathBuf {
+        let own = SigningJournal::path_in(self.journal_dir(), key);
+        let inherited = SigningJournal::path_in(&self.dir, key);
+        if !own.exists() && inherited.exists() {
+            return inherited;
+        }
+        own
+    }
+
+    /// The keys with a damaged file that [`list`](Self::list) does not fail for, each with its problem.
+    #[must_use]
+    pub fn damaged(&self) -> Vec<(String, KeyStoreError)> {
+        let problem = |name: &str| {
+            let path = self.secret_path(name).ok()?;
+            if secret_status(&path).ok()? == StoredSecret::Missing && path.exists() {
+                let problem = "the file holds no private key; restore it from a backup".to_owned();
+                return Some(KeyStoreError::Malformed { path, problem });
+            }
+            self.read_public(name).err()
+        };
+        let names = self.names().unwrap_or_default().into_iter();
+        names
+            .filter_map(|name| problem(&name).map(|error| (name, error)))
+            .collect()
+    }
+
+    /// What the public file of a loaded key should hold.
+    pub fn export_of(
+        &self,
+        name: &str,
+        key: &SigningKey,
+    ) -> Result<PublicKeyExport, KeyStoreError> {
+        let mut export = PublicKeyExport::new(key.public_key(), name);
+        match self.machine_keys().public(name) {
+            Err(KeyStoreError::NotFound(_)) => {}
+            machine => export.machine_key = Some(machine?.key),
+        }
+        Ok(export)
     }
 }
 

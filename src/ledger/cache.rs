@@ -145,48 +145,44 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
             live.cache.freshness().record(begun, outcome);
         })?)
     }
+}
 
+#[doc(hidden)]
+impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     /// Makes the files a cache of `database`, which takes the writes. Call it before the first submission.
-    #[doc(hidden)]
     pub fn write_through(&self, database: Arc<dyn Upstream>) {
         self.live().cache.database.get_or_init(|| database);
     }
 
     /// The database of which the files are a cache.
-    #[doc(hidden)]
     #[must_use]
     pub fn database(&self) -> Option<Arc<dyn Upstream>> {
         self.live().cache.database.get().cloned()
     }
 
     /// Returns whether the files are a cache of a database.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_cache(&self) -> bool {
         self.live().cache.database.get().is_some()
     }
 
     /// Sets the time from which freshness limits run until the database is read.
-    #[doc(hidden)]
     pub fn date_cache(&self, complete_at: Timestamp) {
         self.live().cache.freshness().complete_at = Some(complete_at);
     }
 
     /// When the cache was last known to be complete; `None` if the files are no cache.
-    #[doc(hidden)]
     #[must_use]
     pub fn cache_complete_at(&self) -> Option<Timestamp> {
         self.live().cache.freshness().complete_at
     }
 
     /// Fetches what the database had when this was called, if there is a database. The outcome shows in the health.
-    #[doc(hidden)]
     pub fn read_database(&self) -> Result<(), Arc<LedgerError>> {
         self.live().read_database()
     }
 
     /// Reads the database several times a second, if there is one, for as long as the ledger is open.
-    #[doc(hidden)]
     pub fn follow_database(&self) -> Result<(), LedgerError> {
         let live = self.live();
         if !self.is_cache() || live.cache.is_followed.swap(true, SeqCst) {
@@ -203,7 +199,6 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
 
     /// With `true`, follows the database if there is one, and makes every view fail with [`LedgerError::Behind`] while
     /// it has not been read for two seconds.
-    #[doc(hidden)]
     pub fn require_database(&self, is_required: bool) -> Result<(), LedgerError> {
         let is_required = is_required && self.is_cache();
         self.live().cache.is_required.store(is_required, SeqCst);
@@ -214,14 +209,12 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     }
 
     /// The time since this process last reached the database and had all of its entries.
-    #[doc(hidden)]
     #[must_use]
     pub fn database_age(&self) -> Option<Duration> {
         self.live().cache.freshness().age()
     }
 
     /// Returns whether the database, when it last answered, lacked entries that the cache has.
-    #[doc(hidden)]
     #[must_use]
     pub fn contradicts_database(&self) -> bool {
         let problem = self.live().cache.freshness().problem();
@@ -229,7 +222,6 @@ impl<S: Storage + Clone + Send + Sync + 'static> Ledger<S> {
     }
 
     /// Why the cache is not being refreshed from its database, if it isn't.
-    #[doc(hidden)]
     #[must_use]
     pub fn database_outage(&self) -> Option<Unavailable> {
         Some(self.live().cache.freshness().problem()?.error)

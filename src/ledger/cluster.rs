@@ -1,5 +1,5 @@
 //! What a cluster node decides without its consensus engine: which commands it proposes, and which values it votes for.
-//! `althing-cluster` and the simulator share this. It is not part of the stable API.
+//! `althing-cluster` and the simulator share this.
 //!
 //! The terms are Tendermint's: the validators decide one *value*, a batch of commands, at each *height*, in one or more
 //! *rounds*.

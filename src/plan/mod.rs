@@ -1,7 +1,7 @@
 //! What a signature does, worked out before anything is signed.
 //!
 //! The state is deterministic and cheap to clone, so a [`Plan`] comes from running the real rules on a copy. It is
-//! data, which each interface words. This module is pure, and builds on `rules`, `guards` and `authorization`.
+//! data, which each interface words. This module is pure, and builds on `rules` and `authorization`.
 //! `Node::prepare` in `althing-hosting` gathers its facts, and `Node::commit` carries a plan out.
 
 mod changes;
@@ -250,10 +250,19 @@ impl PlanStep {
 }
 
 impl Plan {
+    /// The steps, and then the extra ones.
+    pub fn all_steps(&self) -> impl Iterator<Item = &PlanStep> {
+        self.steps
+            .iter()
+            .chain(self.extras.iter().map(|extra| &extra.step))
+    }
+}
+
+#[doc(hidden)]
+impl Plan {
     /// Returns whether a member who agreed to `shown` need not be asked about this plan: it has the same drafts,
     /// affects the same grants, and has no new objection. Nobody is asked twice about approving a stop, unless the
     /// group has lifted a freeze meanwhile.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_covered_by(&self, shown: &Self) -> bool {
         let approves_stop =
@@ -270,7 +279,6 @@ impl Plan {
     }
 
     /// The later decision that speaks against a stop which the plan approves.
-    #[doc(hidden)]
     #[must_use]
     pub fn opposing_vote(&self) -> Option<ProposalId> {
         self.cautions.iter().find_map(|caution| match caution {
@@ -281,7 +289,6 @@ impl Plan {
 
     /// The step that tells what becomes of `step`'s action: itself, or the approval of an identical stop that passes in
     /// its place.
-    #[doc(hidden)]
     #[must_use]
     pub fn effective<'a>(&'a self, step: &'a PlanStep) -> &'a PlanStep {
         let mut identical = self
@@ -293,7 +300,6 @@ impl Plan {
     }
 
     /// The freezes and revocations that the member asks for, whether or not it has signed them before.
-    #[doc(hidden)]
     #[must_use]
     pub fn wanted_stops(&self) -> Vec<Action> {
         let approves = match &self.intent.wish {
@@ -306,12 +312,5 @@ impl Plan {
         }
         let actions = self.steps.iter().map(|step| &step.action);
         actions.filter(|action| action.is_stop()).cloned().collect()
-    }
-
-    /// The steps, and then the extra ones.
-    pub fn all_steps(&self) -> impl Iterator<Item = &PlanStep> {
-        self.steps
-            .iter()
-            .chain(self.extras.iter().map(|extra| &extra.step))
     }
 }

@@ -65,9 +65,9 @@ pub fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Hazard>
     match_urn(&vote.content.action)
 }
 
+#[doc(hidden)]
 impl Prospect {
     /// What becomes of a vote beside the other open ones. This is what members are told.
-    #[doc(hidden)]
     #[must_use]
     pub fn foreseen(state: &State, vote: &ProposalState, future: &Future) -> Self {
         let counted = Self::of(state, vote);
@@ -94,7 +94,6 @@ impl Prospect {
 
     /// What today's count says, as if no other vote were open. It is quick enough for a stop, but promises nothing
     /// about a deadline: [`foreseen`](Self::foreseen) does.
-    #[doc(hidden)]
     #[must_use]
     pub fn of(state: &State, vote: &ProposalState) -> Self {
         if vote.ended.is_some() {

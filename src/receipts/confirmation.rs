@@ -1,7 +1,5 @@
 //! The statements that members sign about a stop, and how they add up to an outcome for each member and for the group
 //! (CONF-1). A *point* is an enforcement point.
-//!
-//! This is shared between Althing's own crates and is not part of the stable API.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

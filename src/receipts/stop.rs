@@ -1,6 +1,4 @@
 //! A receipt for a freeze or revocation and the members' confirmations of it (CONF-5).
-//!
-//! This is shared between Althing's own crates and is not part of the stable API.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -5,7 +5,7 @@
 //! records into the ledger, so that no earlier record can be changed or removed unnoticed (SIGN-7).
 //!
 //! In the code, `import` and `predictions` turn calls into records, `usage` judges and counts them, `privacy`
-//! pseudonymizes and encrypts them, and `store` keeps them on disk.
+//! pseudonymizes and encrypts them, and `log` keeps them on disk.
 //!
 //! # `Records` or `PredictionLog`?
 //!

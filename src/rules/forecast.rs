@@ -13,9 +13,9 @@ use super::state::{ProposalState, State};
 use crate::values::id::{ProposalId, Subject};
 use crate::values::time::Timestamp;
 
+#[doc(hidden)]
 impl State {
     /// The state once every open vote that can affect these subjects has ended.
-    #[doc(hidden)]
     #[must_use]
     pub fn forecast<'a>(&'a self, subjects: impl IntoIterator<Item = &'a Subject>) -> Self {
         let related = self.related_votes(subjects.into_iter().collect());
@@ -26,7 +26,6 @@ impl State {
 
     /// Why the rules could not carry out an open vote if it passed at `at`. A stop is exempt, because it may count among
     /// the peers although this ledger lacks the grant that it names.
-    #[doc(hidden)]
     #[must_use]
     pub fn failure_of(&self, vote: &ProposalState, at: Timestamp) -> Option<Refusal> {
         let action = &vote.content.action;

@@ -1,4 +1,4 @@
-//! Closing an [`Upstream`] whose ledger goes on elsewhere. Not part of the stable API.
+//! Closing an [`Upstream`] whose ledger goes on elsewhere.
 //!
 //! A store that is merely left behind still answers, so its readers would take it for current and allow what has been
 //! revoked since. A closed store refuses them instead.

@@ -24,7 +24,7 @@ use crate::values::codes;
 /// The maximum number of entries in a directory that [`list`] accepts.
 pub(crate) const MAX_NAMES: usize = 100_000;
 
-/// The maximum size of a file, 4 TiB. It ensures that the lengths of [`MAX_NAMES`] files add up without overflow.
+/// The maximum size of a file, 4 TiB. It ensures that the lengths of `MAX_NAMES` files add up without overflow.
 const MAX_BYTES: u64 = 1 << 42;
 
 /// The most attempts to find a temporary name that no other writer is using.
@@ -281,7 +281,7 @@ pub fn exists(path: &Path) -> io::Result<bool> {
 /// Returns the sorted names in a directory, skipping those that are not UTF-8.
 ///
 /// # Errors
-/// If it can't be read, or holds more than [`MAX_NAMES`].
+/// If it can't be read, or holds more than `MAX_NAMES`.
 pub fn list(path: &Path) -> io::Result<Vec<String>> {
     let mut names = Vec::new();
     for (index, entry) in Dir::new(open_dir(path)?)?.enumerate() {

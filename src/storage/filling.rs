@@ -1,4 +1,4 @@
-//! Copying the batches of one ledger to another that has fewer. Not part of the stable API.
+//! Copying the batches of one ledger to another that has fewer.
 
 use std::io::{self, Read};
 

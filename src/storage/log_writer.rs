@@ -1,7 +1,5 @@
 //! Non-blocking logging to standard error, for servers and wrappers. A stalled reader of the log must not block them,
 //! so lines are queued for a background thread, and dropped when the queue is full.
-//!
-//! This is shared between Althing's own programs and is not part of the stable API.
 
 #![allow(
     clippy::disallowed_methods,

@@ -9,7 +9,7 @@
 //! *torn tail*, which the next writer moves to a quarantine directory. Any other defect is *damage*, and is refused.
 //!
 //! - [`FileStore`] writes, and holds the write lock while it does.
-//! - [`LedgerReader`] reads and diagnoses a whole ledger without the lock.
+//! - `LedgerReader` reads and diagnoses a whole ledger without the lock.
 //! - [`LedgerFiles`] finds lines by number, and reads what was appended after a [`Bookmark`].
 //! - An [`Upstream`] keeps the ledger in a database, with the files as a cache.
 

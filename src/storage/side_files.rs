@@ -1,6 +1,6 @@
 //! The files beside a ledger: their names, their versions and how they are loaded.
 //!
-//! This is shared between Althing's own crates and is not part of the stable API. Released names and bytes never
+//! Released names and bytes never
 //! change; `docs/internals/formats.md` lists them.
 
 use std::io;

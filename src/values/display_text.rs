@@ -37,7 +37,7 @@ pub fn is_plain(text: &str) -> bool {
     !text.chars().any(|c| is_control(c) || is_format(c))
 }
 
-/// Returns whether `text` may name a node or a key: [plain](is_plain), 1 to [`MAX_NAME_CHARS`] characters,
+/// Returns whether `text` may name a node or a key: [plain](is_plain), 1 to `MAX_NAME_CHARS` characters,
 /// no white space at either end.
 #[must_use]
 pub fn is_name(text: &str) -> bool {

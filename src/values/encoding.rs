@@ -47,7 +47,7 @@ pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
 /// Reads and [decodes](decode) a file of at most `limit` bytes.
 ///
 /// # Errors
-/// [`io::ErrorKind::FileTooLarge`] above the limit, [`NotText`], or the error of the source.
+/// [`io::ErrorKind::FileTooLarge`] above the limit, `NotText`, or the error of the source.
 pub fn read(source: impl Read, limit: usize) -> io::Result<Zeroizing<String>> {
     // Any secret fits, so its buffer never moves.
     let mut bytes = Zeroizing::new(Vec::with_capacity(limit.min(MAX_SECRET_BYTES) + 1));

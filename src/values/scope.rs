@@ -198,18 +198,6 @@ impl Scope {
             })
     }
 
-    /// The limits of this scope that `narrower` leaves out or exceeds.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn exceeded_by(&self, narrower: &Self) -> Self {
-        let mut exceeded = self.clone();
-        exceeded.0.retain(|key, dimension| {
-            let limit = Self([(key.clone(), dimension.clone())].into());
-            !narrower.is_within(&limit)
-        });
-        exceeded
-    }
-
     /// Returns whether every set-valued key of this scope is in `context` with an allowed value.
     #[must_use]
     pub fn admits(&self, context: &Context) -> bool {
@@ -270,16 +258,6 @@ impl Scope {
             })
     }
 
-    /// The content digests of the model files that it allows.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn artifact_digests(&self) -> BTreeSet<&str> {
-        let mut values = self.values_of(ARTIFACT);
-        // A layout only says how the files are named.
-        values.retain(|value| !value.starts_with("layout:"));
-        values
-    }
-
     /// Returns whether it names every value and limit of `wanted`. Allowing a value by leaving its key out is not enough.
     pub(crate) fn lists(&self, wanted: &Self) -> bool {
         wanted
@@ -302,9 +280,31 @@ impl Scope {
         }
         Ok(changed)
     }
+}
+
+#[doc(hidden)]
+impl Scope {
+    /// The limits of this scope that `narrower` leaves out or exceeds.
+    #[must_use]
+    pub fn exceeded_by(&self, narrower: &Self) -> Self {
+        let mut exceeded = self.clone();
+        exceeded.0.retain(|key, dimension| {
+            let limit = Self([(key.clone(), dimension.clone())].into());
+            !narrower.is_within(&limit)
+        });
+        exceeded
+    }
+
+    /// The content digests of the model files that it allows.
+    #[must_use]
+    pub fn artifact_digests(&self) -> BTreeSet<&str> {
+        let mut values = self.values_of(ARTIFACT);
+        // A layout only says how the files are named.
+        values.retain(|value| !value.starts_with("layout:"));
+        values
+    }
 
     /// This scope without its files and version: the limits that one deployment's releases share.
-    #[doc(hidden)]
     #[must_use]
     pub fn without_version(&self) -> Self {
         let mut limits = self.clone();
@@ -315,7 +315,6 @@ impl Scope {
     }
 
     /// The values that it lists for a key.
-    #[doc(hidden)]
     #[must_use]
     pub fn values_of(&self, key: &str) -> BTreeSet<&str> {
         match self.dimensions().find(|(other, _)| other.as_str() == key) {

@@ -28,7 +28,7 @@ const INTERVAL: u64 = 32;
 /// Up to this ledger size, writing a whole snapshot causes no noticeable delay.
 const SMALL_LEDGER_BYTES: u64 = 4 << 20;
 
-/// Opens one ledger directory, and keeps its snapshot. Not part of the stable API.
+/// Opens one ledger directory, and keeps its snapshot.
 ///
 /// Failing to write a snapshot is never an error: the next opening only takes longer.
 #[derive(Clone)]

@@ -1,8 +1,8 @@
 //! Joins storage to the rules: replays a ledger's files into a [`LedgerView`], and appends to them with a
 //! [`LedgerWriter`].
 //!
-//! [`ViewLoader`] speeds up opening with a snapshot, and [`proofs`] builds Merkle proofs from the files. Everything
-//! here is synchronous. The `ledger` module builds the shared, thread-safe handle on top, and re-exports these items.
+//! [`ViewLoader`](loader::ViewLoader) speeds up opening with a snapshot, and [`proofs`] builds Merkle proofs from the files. Everything
+//! here is synchronous. The `ledger` module builds the shared, thread-safe handle on top, and re-exports the supported items.
 
 pub mod clock;
 pub(crate) mod dating;

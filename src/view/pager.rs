@@ -13,7 +13,7 @@ use crate::rules::State;
 /// the same pages of the indexes more often.
 pub const REPLAY_WINDOW: u64 = 16_384;
 
-/// Pages out a state to which entries are being applied. Not part of the stable API.
+/// Pages out a state to which entries are being applied.
 pub struct Pager<'a> {
     window: u64,
     entries: u64,

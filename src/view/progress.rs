@@ -4,7 +4,7 @@ use std::io::{self, Read};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// The progress of a long operation. Not part of the stable API.
+/// The progress of a long operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Progress {
     /// Part of the ledger has been replayed.
@@ -20,10 +20,10 @@ pub enum Progress {
     Ended,
 }
 
-/// Receives progress. Not part of the stable API.
+/// Receives progress.
 pub type OnProgress = Arc<dyn Fn(Progress) + Send + Sync>;
 
-/// Ends a long read whose result nobody is waiting for any more. Clones share the flag. Not part of the stable API.
+/// Ends a long read whose result nobody is waiting for any more. Clones share the flag.
 #[derive(Debug, Clone, Default)]
 pub struct Cancellation(Arc<AtomicBool>);
 

@@ -36,7 +36,7 @@ pub struct DatabaseAddress {
 }
 
 impl DatabaseAddress {
-    /// A warning for each setting that asks for more protection than the connection has. Not part of the stable API.
+    /// A warning for each setting that asks for more protection than the connection has.
     #[doc(hidden)]
     #[must_use]
     pub fn tls_warnings(&self) -> Vec<String> {

@@ -155,7 +155,7 @@ impl From<io::Error> for ServerError {
     }
 }
 
-/// What an operator can do about a failure that is particular to PostgreSQL. Not part of the stable API.
+/// What an operator can do about a failure that is particular to PostgreSQL.
 #[must_use]
 pub fn hint(error: &UpstreamError) -> Option<&'static str> {
     let UpstreamError::Failed { source, .. } = error else {

@@ -1,5 +1,5 @@
 //! Real installations on a simulated network, with simulated clocks. Host mode and the replication tests of
-//! `althing-hosting` share this. It is not part of the stable API.
+//! `althing-hosting` share this.
 
 #![allow(
     clippy::disallowed_methods,

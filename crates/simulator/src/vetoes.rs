@@ -12,9 +12,9 @@ use crate::setup::Mode;
 use crate::sweep::Coalitions;
 use crate::trial::{Stance, Trial, actions};
 
+#[doc(hidden)]
 impl ScenarioFile {
     /// What `policy lint` says of the group as it is founded, and who can halt its cluster.
-    #[doc(hidden)]
     pub fn lint(&self) -> Result<Vec<String>, ScenarioError> {
         let founders = Founders::of(self)?;
         let mut lint = founders.state.lint();
@@ -27,7 +27,6 @@ impl ScenarioFile {
     }
 
     /// Sentences about the pairs of founders who can block what neither can block alone.
-    #[doc(hidden)]
     pub fn blocking_pairs(&self) -> Result<Vec<String>, ScenarioError> {
         let founders = Founders::of(self)?;
         let mut sentences = Vec::new();

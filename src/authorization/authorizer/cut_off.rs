@@ -19,10 +19,10 @@ const REPLICA_HINT: &str = "restore the connection to the host or to the other m
                             elected another host, run `althing join` with its address. In an emergency, `althing \
                             override --for 4h --reason TEXT` allows what was last approved";
 
+#[doc(hidden)]
 impl Authorizer {
     /// When this installation last would have heard of a revocation. `None` if it can't have missed one, or if the count
     /// has yet to begin.
-    #[doc(hidden)]
     #[must_use]
     pub fn in_touch_at(&self) -> Option<Timestamp> {
         let contacts = &self.local.facts.contacts;
@@ -50,7 +50,6 @@ impl Authorizer {
     }
 
     /// Returns whether grants are unavailable until this installation gets in touch with the group.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_cut_off(&self) -> bool {
         self.unreadable.is_none()
@@ -59,7 +58,6 @@ impl Authorizer {
     }
 
     /// The same authorizer without the limit, for describing a copy to an auditor. Never decide a request with it.
-    #[doc(hidden)]
     #[must_use]
     pub fn ignoring_cut_off(&self) -> Self {
         let mut unlimited = self.clone();

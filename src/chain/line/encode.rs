@@ -58,7 +58,7 @@ pub enum EncodeError {
         /// The line's length in bytes, without the line feed.
         bytes: usize,
     },
-    /// The lines together would be longer than [`MAX_BATCH_BYTES`].
+    /// The lines together would be longer than `MAX_BATCH_BYTES`.
     #[error("a batch is at most 67108864 bytes long")]
     BatchTooLong,
     /// The entry is earlier than the one before it.

@@ -2,7 +2,6 @@
 //! of a grant that has already been replaced. Like the rules, the guards are pure.
 //!
 //! These are not voting rules, so replay accepts such decisions. An installation refuses to record or forward them.
-//! The module is shared between Althing's own crates and is not part of the stable API.
 
 mod hosting;
 mod kinds;

@@ -62,9 +62,9 @@ impl MappingError {
     }
 }
 
+#[doc(hidden)]
 impl Mapping {
     /// Parses a mapping. This crate has no time zone database, so `find_zone` looks up `timezone`.
-    #[doc(hidden)]
     pub fn parse(
         text: &str,
         find_zone: impl FnOnce(&str) -> Option<Offsets>,
@@ -77,7 +77,6 @@ impl Mapping {
 
     /// As [`parse`](Self::parse), but leaves out the entries that still have a placeholder, and also returns the error
     /// for them.
-    #[doc(hidden)]
     pub fn parse_draft(
         text: &str,
         find_zone: impl FnOnce(&str) -> Option<Offsets>,

@@ -496,7 +496,6 @@ impl LogOptions {
     }
 
     /// Returns whether a filter or `skip` applies to a row.
-    #[doc(hidden)]
     #[must_use]
     pub fn leaves_out(&self, row: &serde_json::Value) -> bool {
         let of_mapping = self.mapping.iter().map(|file| &*file.rules);

@@ -117,10 +117,10 @@ impl Completeness {
     }
 }
 
+#[doc(hidden)]
 impl RecordLog {
     /// Accounts for the records without verifying them. `owners` and `name` are as for [`verify`](Self::verify), and
     /// `uses` supplies the rows and batches that were left out.
-    #[doc(hidden)]
     pub fn completeness(
         &self,
         state: &State,
@@ -153,7 +153,6 @@ impl RecordLog {
 
     /// Counts what restores have lost of the records that `member` had anchored. A backup may predate the log's first
     /// anchor, and then nothing in the directory says whose records these are.
-    #[doc(hidden)]
     pub fn count_lost(
         &self,
         state: &State,
@@ -172,7 +171,6 @@ impl RecordLog {
     }
 
     /// Adds what the Python package has spooled below a user's state directory.
-    #[doc(hidden)]
     pub fn count_spool(&self, state_directory: Option<&Path>, account: &mut Completeness) {
         // What an auditor's own programs have spooled says nothing about a member's copy.
         if let Some(state_directory) = state_directory

@@ -17,9 +17,9 @@ use crate::storage::{LedgerFiles, LedgerReader, files};
 /// These hold only numbers, times and hashes of records. Verification and searches need them.
 const SIDE_FILES: [&str; 3] = [anchors::FILE, restores::FILE, retraction::INDEX];
 
+#[doc(hidden)]
 impl RecordLog {
     /// Returns whether this is an auditor's copy. The copy says so itself, so no verification may depend on it.
-    #[doc(hidden)]
     #[must_use]
     pub fn is_export(&self) -> bool {
         Settings::load(&self.ledger).is_ok_and(|settings| settings.is_export)
@@ -27,7 +27,6 @@ impl RecordLog {
 
     /// Copies the records up to number `last` into the ledger directory `target`, which has none yet. Writers need not
     /// stop.
-    #[doc(hidden)]
     pub fn export(&self, target: &Path, last: u64) -> Result<(), RecordsError> {
         let source = files::resolve(&records_dir(&self.ledger));
         let chain = reader(&self.ledger)?;

@@ -85,31 +85,6 @@ impl RecordLog {
         Restores::load(&self.ledger)?.current_name(&name)
     }
 
-    /// As [`name`](Self::name), for a log that the user may have called `given`.
-    #[doc(hidden)]
-    pub fn name_or(&self, given: Option<&Slug>, state: &State) -> Result<Slug, RecordsError> {
-        match given {
-            // Scripts call a log by the default name if nobody has chosen another.
-            Some(given) if given.as_str() == LOG && naming::is_generated(&self.name(state)?) => {
-                self.name(state)
-            }
-            Some(given) => Restores::load(&self.ledger)?.current_name(given),
-            None => self.name(state),
-        }
-    }
-
-    /// Notes that the directory was restored from a backup of `backup_at`, or from a snapshot. Anchors of records that
-    /// it lacks are then reported as a loss, and no longer fail verification.
-    #[doc(hidden)]
-    pub fn note_restore(
-        &self,
-        backup_at: Option<Timestamp>,
-        wait: LockTimeout,
-        now: Timestamp,
-    ) -> Result<RecordRestore, RecordsError> {
-        Restores::add(&self.ledger, backup_at, wait, now)
-    }
-
     /// Names the log. Each machine of a member needs its own name, so that anchors do not collide.
     ///
     /// # Errors
@@ -173,107 +148,6 @@ impl RecordLog {
         Ok(audit)
     }
 
-    /// As [`audit`](Self::audit), but succeeds even if the records contradict their anchors. Call
-    /// [`RecordAudit::require_match`] before relying on the result.
-    #[doc(hidden)]
-    pub fn review(
-        &self,
-        state: &State,
-        owners: &[NodeId],
-        name: Option<&Slug>,
-        options: &ReviewOptions<'_>,
-    ) -> Result<RecordAudit, VerifyLogError> {
-        let earlier = anchors::earlier(options.ledger.unwrap_or(&self.ledger), state)?;
-        let mut restores = Restores::load(&self.ledger)?;
-        let mut audit = match verify_chain(&self.ledger, state, &earlier, options) {
-            Err(none @ RecordsError::None(_)) => {
-                // The owners' records may be on another machine, but those that were anchored from here are gone.
-                let expected = self.expected_anchors(state, &[], name, &[])?;
-                let gone = expected.into_iter().find(|it| !restores.explain(it));
-                return Err(gone.map_or(none.into(), |it| VerifyLogError::Anchor(Box::new(it))));
-            }
-            audit => audit?,
-        };
-
-        // Only the latest anchor of a log can identify it, or go into a receipt.
-        let matching = audit.verified.clone();
-        audit.verified.anchors.retain(|it| !earlier.contains(it));
-        let mut owners = Self::owners(state, owners);
-        let mut expected = self.expected_anchors(state, &owners, name, &audit.verified.anchors)?;
-        // Records that were cut back, and whose notes were removed, still match an earlier anchor of their member.
-        if owners.is_empty() && expected.is_empty() {
-            let first = matching.anchors.iter().min_by_key(|it| it.anchored_at);
-            owners.extend(first.map(|anchor| anchor.node));
-            expected = self.expected_anchors(state, &owners, name, &[])?;
-        }
-        let predecessors = earlier.iter().filter(|anchor| {
-            let mut latest = expected.iter();
-            latest.any(|it| it.node == anchor.node && it.log == anchor.log)
-        });
-        // Another name does not free a log from an anchor that was made here, only from one that its clone has made.
-        let memory = AnchorMemory::load(&self.ledger);
-        let remembered = memory
-            .latest(state, &audit.verified.anchors)
-            .filter(|anchor| memory.last_hash_of(anchor).is_some());
-        for anchor in expected.iter().chain(predecessors).chain(remembered) {
-            if matching.continues(anchor) {
-                audit.matched.push(anchor.clone());
-            } else if !restores.explain(anchor) && !audit.contradicted.contains(anchor) {
-                audit.completeness.add_mismatch(anchor);
-                audit.contradicted.push(anchor.clone());
-            }
-        }
-
-        let held = || expected.iter().filter(|it| matching.continues(it));
-        held().for_each(|anchor| audit.completeness.add_anchor(anchor));
-        let latest = held().max_by_key(|it| (it.size, it.anchored_at));
-        // An anchor among pruned records is accepted unchecked, so it does not show whose records these are.
-        let is_shown = |node: &NodeId| {
-            owners.contains(node) || matching.anchors.iter().any(|it| it.node == *node)
-        };
-        audit.member = latest.map(|anchor| anchor.node).filter(is_shown);
-        audit.completeness.lost = restores.lost();
-        audit.restores = restores.0;
-
-        // Reading an auditor's copy must not change it.
-        if audit.contradicted.is_empty() && !self.is_export() {
-            if let Some(latest) = latest {
-                self.bind(state, latest);
-            }
-            memory.update(&self.ledger, state, &audit);
-        }
-        Ok(audit)
-    }
-
-    /// Returns whether the current file is damaged, so that nothing can be recorded or erased. It reads what a writer
-    /// would, which is at most 16 MiB. Only [`verify`](Self::verify) reads the older files.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_damaged(&self) -> bool {
-        super::search::reader(&self.ledger).is_ok_and(|files| files.refusal().is_some())
-    }
-
-    /// Returns the members that were named, or else the only member that the group has ever had.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn owners(state: &State, named: &[NodeId]) -> Vec<NodeId> {
-        let mut ever = state.members.ever();
-        match (named, ever.next(), ever.next()) {
-            ([], Some((only, _)), None) => vec![only],
-            _ => named.to_vec(),
-        }
-    }
-
-    /// The latest anchors of this log under each of its names, without verifying the records.
-    #[doc(hidden)]
-    pub fn own_anchors(
-        &self,
-        state: &State,
-        owners: &[NodeId],
-    ) -> Result<Vec<RecordsAnchor>, RecordsError> {
-        self.expected_anchors(state, owners, None, &[])
-    }
-
     /// Returns the latest anchors that the records have to match: those that this directory knows to be its own, and
     /// those that their members or `owners` signed under the log's name. The records are known to match `matching`.
     pub(crate) fn expected_anchors(
@@ -303,47 +177,6 @@ impl RecordLog {
         let inherited = inherited.iter().filter(|it| is_nameless || is_own(it));
         let all = signed.chain(remembered).chain(inherited);
         Ok(all.cloned().collect())
-    }
-
-    /// Notes outside `records` that an anchor is this directory's, so that deleting all of `records` is noticed. The
-    /// anchor need not be in the ledger yet.
-    #[doc(hidden)]
-    pub fn bind(&self, state: &State, anchor: &RecordsAnchor) {
-        if let Ok(mut anchors) = self.inherited(state)
-            && !anchors.contains(anchor)
-        {
-            anchors.push(anchor.clone());
-            // The directory may be read-only. Verification with the member's name needs no such note.
-            let _ = FORMER_ANCHORS.store(&self.ledger, &anchors);
-        }
-    }
-
-    /// Keeps this directory's records bound to a member's anchors after it has passed to another member.
-    #[doc(hidden)]
-    pub fn inherit(&self, state: &State, member: NodeId) -> Result<(), RecordsError> {
-        let mut anchors = self.inherited(state)?;
-        anchors.retain(|anchor| anchor.node != member);
-        let logs = state.records.get(&member).into_iter();
-        anchors.extend(logs.flat_map(|logs| logs.values().cloned()));
-        Ok(FORMER_ANCHORS
-            .store(&self.ledger, &anchors)
-            .map_err(AppendError::Io)?)
-    }
-
-    /// The anchors from [`inherit`](Self::inherit) and [`bind`](Self::bind), unless their members have anchored other records since.
-    #[doc(hidden)]
-    pub fn inherited(&self, state: &State) -> Result<Vec<RecordsAnchor>, RecordsError> {
-        let stored = match FORMER_ANCHORS.load(&self.ledger) {
-            // The directory's group may read the records, but not this file.
-            Err(error) if error.kind() == ErrorKind::PermissionDenied => None,
-            stored => stored.map_err(AppendError::Io)?,
-        };
-        let mut anchors: Vec<RecordsAnchor> = stored.unwrap_or_default();
-        anchors.retain(|anchor| {
-            let logs = state.records.get(&anchor.node);
-            logs.and_then(|logs| logs.get(&anchor.log)) == Some(anchor)
-        });
-        Ok(anchors)
     }
 
     /// Returns a person's pseudonyms. There are several if an earlier version recorded another
@@ -434,5 +267,166 @@ impl RecordLog {
         let until = crate::records::privacy::persons::erased_until(&self.ledger, person, now);
         let mut book = RecordBook::open(&self.ledger, wait)?;
         erasures::erase(&self.ledger, &mut book, person, (now, until))
+    }
+}
+
+#[doc(hidden)]
+impl RecordLog {
+    /// As [`name`](Self::name), for a log that the user may have called `given`.
+    pub fn name_or(&self, given: Option<&Slug>, state: &State) -> Result<Slug, RecordsError> {
+        match given {
+            // Scripts call a log by the default name if nobody has chosen another.
+            Some(given) if given.as_str() == LOG && naming::is_generated(&self.name(state)?) => {
+                self.name(state)
+            }
+            Some(given) => Restores::load(&self.ledger)?.current_name(given),
+            None => self.name(state),
+        }
+    }
+
+    /// Notes that the directory was restored from a backup of `backup_at`, or from a snapshot. Anchors of records that
+    /// it lacks are then reported as a loss, and no longer fail verification.
+    pub fn note_restore(
+        &self,
+        backup_at: Option<Timestamp>,
+        wait: LockTimeout,
+        now: Timestamp,
+    ) -> Result<RecordRestore, RecordsError> {
+        Restores::add(&self.ledger, backup_at, wait, now)
+    }
+
+    /// As [`audit`](Self::audit), but succeeds even if the records contradict their anchors. Call
+    /// [`RecordAudit::require_match`] before relying on the result.
+    pub fn review(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+        name: Option<&Slug>,
+        options: &ReviewOptions<'_>,
+    ) -> Result<RecordAudit, VerifyLogError> {
+        let earlier = anchors::earlier(options.ledger.unwrap_or(&self.ledger), state)?;
+        let mut restores = Restores::load(&self.ledger)?;
+        let mut audit = match verify_chain(&self.ledger, state, &earlier, options) {
+            Err(none @ RecordsError::None(_)) => {
+                // The owners' records may be on another machine, but those that were anchored from here are gone.
+                let expected = self.expected_anchors(state, &[], name, &[])?;
+                let gone = expected.into_iter().find(|it| !restores.explain(it));
+                return Err(gone.map_or(none.into(), |it| VerifyLogError::Anchor(Box::new(it))));
+            }
+            audit => audit?,
+        };
+
+        // Only the latest anchor of a log can identify it, or go into a receipt.
+        let matching = audit.verified.clone();
+        audit.verified.anchors.retain(|it| !earlier.contains(it));
+        let mut owners = Self::owners(state, owners);
+        let mut expected = self.expected_anchors(state, &owners, name, &audit.verified.anchors)?;
+        // Records that were cut back, and whose notes were removed, still match an earlier anchor of their member.
+        if owners.is_empty() && expected.is_empty() {
+            let first = matching.anchors.iter().min_by_key(|it| it.anchored_at);
+            owners.extend(first.map(|anchor| anchor.node));
+            expected = self.expected_anchors(state, &owners, name, &[])?;
+        }
+        let predecessors = earlier.iter().filter(|anchor| {
+            let mut latest = expected.iter();
+            latest.any(|it| it.node == anchor.node && it.log == anchor.log)
+        });
+        // Another name does not free a log from an anchor that was made here, only from one that its clone has made.
+        let memory = AnchorMemory::load(&self.ledger);
+        let remembered = memory
+            .latest(state, &audit.verified.anchors)
+            .filter(|anchor| memory.last_hash_of(anchor).is_some());
+        for anchor in expected.iter().chain(predecessors).chain(remembered) {
+            if matching.continues(anchor) {
+                audit.matched.push(anchor.clone());
+            } else if !restores.explain(anchor) && !audit.contradicted.contains(anchor) {
+                audit.completeness.add_mismatch(anchor);
+                audit.contradicted.push(anchor.clone());
+            }
+        }
+
+        let held = || expected.iter().filter(|it| matching.continues(it));
+        held().for_each(|anchor| audit.completeness.add_anchor(anchor));
+        let latest = held().max_by_key(|it| (it.size, it.anchored_at));
+        // An anchor among pruned records is accepted unchecked, so it does not show whose records these are.
+        let is_shown = |node: &NodeId| {
+            owners.contains(node) || matching.anchors.iter().any(|it| it.node == *node)
+        };
+        audit.member = latest.map(|anchor| anchor.node).filter(is_shown);
+        audit.completeness.lost = restores.lost();
+        audit.restores = restores.0;
+
+        // Reading an auditor's copy must not change it.
+        if audit.contradicted.is_empty() && !self.is_export() {
+            if let Some(latest) = latest {
+                self.bind(state, latest);
+            }
+            memory.update(&self.ledger, state, &audit);
+        }
+        Ok(audit)
+    }
+
+    /// Returns whether the current file is damaged, so that nothing can be recorded or erased. It reads what a writer
+    /// would, which is at most 16 MiB. Only [`verify`](Self::verify) reads the older files.
+    #[must_use]
+    pub fn is_damaged(&self) -> bool {
+        super::search::reader(&self.ledger).is_ok_and(|files| files.refusal().is_some())
+    }
+
+    /// Returns the members that were named, or else the only member that the group has ever had.
+    #[must_use]
+    pub fn owners(state: &State, named: &[NodeId]) -> Vec<NodeId> {
+        let mut ever = state.members.ever();
+        match (named, ever.next(), ever.next()) {
+            ([], Some((only, _)), None) => vec![only],
+            _ => named.to_vec(),
+        }
+    }
+
+    /// The latest anchors of this log under each of its names, without verifying the records.
+    pub fn own_anchors(
+        &self,
+        state: &State,
+        owners: &[NodeId],
+    ) -> Result<Vec<RecordsAnchor>, RecordsError> {
+        self.expected_anchors(state, owners, None, &[])
+    }
+
+    /// Notes outside `records` that an anchor is this directory's, so that deleting all of `records` is noticed. The
+    /// anchor need not be in the ledger yet.
+    pub fn bind(&self, state: &State, anchor: &RecordsAnchor) {
+        if let Ok(mut anchors) = self.inherited(state)
+            && !anchors.contains(anchor)
+        {
+            anchors.push(anchor.clone());
+            // The directory may be read-only. Verification with the member's name needs no such note.
+            let _ = FORMER_ANCHORS.store(&self.ledger, &anchors);
+        }
+    }
+
+    /// Keeps this directory's records bound to a member's anchors after it has passed to another member.
+    pub fn inherit(&self, state: &State, member: NodeId) -> Result<(), RecordsError> {
+        let mut anchors = self.inherited(state)?;
+        anchors.retain(|anchor| anchor.node != member);
+        let logs = state.records.get(&member).into_iter();
+        anchors.extend(logs.flat_map(|logs| logs.values().cloned()));
+        Ok(FORMER_ANCHORS
+            .store(&self.ledger, &anchors)
+            .map_err(AppendError::Io)?)
+    }
+
+    /// The anchors from [`inherit`](Self::inherit) and [`bind`](Self::bind), unless their members have anchored other records since.
+    pub fn inherited(&self, state: &State) -> Result<Vec<RecordsAnchor>, RecordsError> {
+        let stored = match FORMER_ANCHORS.load(&self.ledger) {
+            // The directory's group may read the records, but not this file.
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => None,
+            stored => stored.map_err(AppendError::Io)?,
+        };
+        let mut anchors: Vec<RecordsAnchor> = stored.unwrap_or_default();
+        anchors.retain(|anchor| {
+            let logs = state.records.get(&anchor.node);
+            logs.and_then(|logs| logs.get(&anchor.log)) == Some(anchor)
+        });
+        Ok(anchors)
     }
 }

@@ -14,12 +14,12 @@ use crate::storage::LedgerFiles;
 use crate::values::merkle::TreeRoot;
 use crate::values::time::Timestamp;
 
+#[doc(hidden)]
 impl RecordLog {
     /// Verifies only the records after `anchor`, and returns the root over all records.
     ///
     /// Returns `None` if anything is missing or does not match. The caller then makes the [full pass](Self::verify),
     /// which either succeeds or says what is wrong.
-    #[doc(hidden)]
     #[must_use]
     pub fn verify_after(&self, anchor: &RecordsAnchor) -> Option<TreeRoot> {
         let memory = AnchorMemory::load(&self.ledger);
@@ -52,7 +52,6 @@ impl RecordLog {
     }
 
     /// The date of the last anchor that had a full pass, if only [`verify_after`](Self::verify_after) has run since.
-    #[doc(hidden)]
     #[must_use]
     pub fn resumed_since(&self) -> Option<Timestamp> {
         AnchorMemory::load(&self.ledger).resumed_since()

@@ -148,9 +148,9 @@ impl std::fmt::Debug for ReviewOptions<'_> {
     }
 }
 
+#[doc(hidden)]
 impl RecordAudit {
     /// Fails if the records contradict one of their anchors.
-    #[doc(hidden)]
     pub fn require_match(&self) -> Result<(), VerifyLogError> {
         match self.contradicted.first() {
             Some(anchor) => Err(VerifyLogError::Anchor(Box::new(anchor.clone()))),
@@ -159,7 +159,6 @@ impl RecordAudit {
     }
 
     /// The date of the oldest anchor that the remaining records were found to match.
-    #[doc(hidden)]
     #[must_use]
     pub fn first_anchored_at(&self) -> Option<Timestamp> {
         let checked = self.matched.iter();
@@ -169,7 +168,6 @@ impl RecordAudit {
 
     /// Returns whether the records match one anchor at least, and end before all those that they don't match. They are
     /// then an older state of the log, or were cut off.
-    #[doc(hidden)]
     #[must_use]
     pub fn ends_early(&self) -> bool {
         let is_later = |anchor: &RecordsAnchor| anchor.size > self.verified.head.seq;

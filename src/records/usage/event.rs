@@ -100,22 +100,6 @@ impl RecordEvent {
     /// process end.
     pub const CLEARED: &'static str = "cleared";
 
-    /// The detail of an end that follows from a lease's expiry. Earlier releases know this name, and would take any
-    /// other for an end that was observed.
-    #[doc(hidden)]
-    pub const KILLED: &'static str = "killed";
-
-    /// The detail with which the Python package ends the lease of a process that has died. Merged leases have it too.
-    #[doc(hidden)]
-    pub const PROCESS_ENDED: &'static str = "process ended";
-
-    /// Returns whether an end with this detail was not observed, so that the work may have ended earlier.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn is_inferred_end(detail: &str) -> bool {
-        [Self::CLEARED, Self::KILLED, Self::PROCESS_ENDED].contains(&detail)
-    }
-
     /// Creates an event that happened once.
     #[must_use]
     pub const fn new(kind: EventKind, at: Timestamp) -> Self {
@@ -175,38 +159,6 @@ impl RecordEvent {
     #[must_use]
     pub const fn with_decision(mut self, decision: ProposalId) -> Self {
         self.decision = Some(decision);
-        self
-    }
-
-    /// Sets what was denied, or what a process was started with. The keys that grants name are recorded unencrypted.
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_request(mut self, request: Option<DeniedRequest>) -> Self {
-        self.request = request;
-        self
-    }
-
-    /// Adds the grant that would have allowed a denied request, had it not ended.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn with_ended_grant(mut self, grant: Option<GrantId>) -> Self {
-        self.ended_grant = grant;
-        self
-    }
-
-    /// Adds to an end that was not observed the time at which the work was last known to be running.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn with_last_seen(mut self, at: Option<Timestamp>) -> Self {
-        self.last_seen = at;
-        self
-    }
-
-    /// Adds to a sighting or an end when its process started.
-    #[doc(hidden)]
-    #[must_use]
-    pub const fn with_start(mut self, at: Timestamp) -> Self {
-        self.started_at = Some(at);
         self
     }
 
@@ -374,6 +326,50 @@ impl RecordEvent {
                 ..SharedFields::default()
             },
         });
+    }
+}
+
+#[doc(hidden)]
+impl RecordEvent {
+    /// The detail of an end that follows from a lease's expiry. Earlier releases know this name, and would take any
+    /// other for an end that was observed.
+    pub const KILLED: &'static str = "killed";
+
+    /// The detail with which the Python package ends the lease of a process that has died. Merged leases have it too.
+    pub const PROCESS_ENDED: &'static str = "process ended";
+
+    /// Returns whether an end with this detail was not observed, so that the work may have ended earlier.
+    #[must_use]
+    pub fn is_inferred_end(detail: &str) -> bool {
+        [Self::CLEARED, Self::KILLED, Self::PROCESS_ENDED].contains(&detail)
+    }
+
+    /// Sets what was denied, or what a process was started with. The keys that grants name are recorded unencrypted.
+    #[must_use]
+    pub fn with_request(mut self, request: Option<DeniedRequest>) -> Self {
+        self.request = request;
+        self
+    }
+
+    /// Adds the grant that would have allowed a denied request, had it not ended.
+    #[must_use]
+    pub const fn with_ended_grant(mut self, grant: Option<GrantId>) -> Self {
+        self.ended_grant = grant;
+        self
+    }
+
+    /// Adds to an end that was not observed the time at which the work was last known to be running.
+    #[must_use]
+    pub const fn with_last_seen(mut self, at: Option<Timestamp>) -> Self {
+        self.last_seen = at;
+        self
+    }
+
+    /// Adds to a sighting or an end when its process started.
+    #[must_use]
+    pub const fn with_start(mut self, at: Timestamp) -> Self {
+        self.started_at = Some(at);
+        self
     }
 }
 

@@ -118,7 +118,6 @@ impl Proposals {
     }
 
     /// Like [`about`](Self::about), but newest first.
-    #[doc(hidden)]
     pub fn latest_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         self.newest_about("subject", subject)
     }
@@ -161,7 +160,6 @@ impl Proposals {
     }
 
     /// The open proposals about a subject, oldest first.
-    #[doc(hidden)]
     pub fn open_about(&self, subject: &str) -> impl Iterator<Item = &ProposalState> + use<'_> {
         let tag = tag("subject", subject);
         let subject = subject.to_owned();
@@ -235,7 +233,6 @@ impl Proposals {
     }
 
     /// The proposals about any of these subjects or about freezing everything, oldest first.
-    #[doc(hidden)]
     #[must_use]
     pub fn bearing_on(&self, subjects: &BTreeSet<&Subject>) -> Vec<&ProposalState> {
         let own = subjects.iter().flat_map(|it| self.about(it.as_str()));
@@ -301,7 +298,6 @@ impl Proposals {
 
     /// The freezes and revocations that have passed, the last decided first, for as long as `is_recent` accepts the time
     /// of the decision.
-    #[doc(hidden)]
     pub fn recent_stops(
         &self,
         is_recent: impl Fn(Timestamp) -> bool,

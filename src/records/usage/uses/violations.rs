@@ -125,9 +125,9 @@ fn grants_of<'a>(name: &UsedName, state: &'a State) -> Vec<(GrantId, &'a Grant)>
         .collect()
 }
 
+#[doc(hidden)]
 impl UseCounts {
     /// Returns which grants cover the violations that [assessed](Self::assessed) counts have for a name.
-    #[doc(hidden)]
     #[must_use]
     pub fn violations_by_grant(&self, name: &UsedName) -> ViolationsByGrant {
         let mut by_grant = ViolationsByGrant::new();
@@ -144,7 +144,6 @@ impl UseCounts {
 
     /// Returns the violations in [assessed](Self::assessed) counts that happened or were recorded on the day `since` or
     /// later, and that no later grant would have allowed.
-    #[doc(hidden)]
     #[must_use]
     pub fn open_violations(&self, state: &State, since: Timestamp) -> Vec<OpenViolations> {
         let mut details = BTreeMap::<_, Vec<_>>::new();

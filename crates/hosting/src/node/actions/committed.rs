@@ -27,7 +27,7 @@ pub struct Committed {
     pub other_stops: Vec<OtherStop>,
     /// For a [`StopRequest`](crate::StopRequest), how far the stop has come.
     pub stop: Option<StopOutcome>,
-    /// The same, also for the freeze of everything. It is not stable API.
+    /// The same, also for the freeze of everything.
     #[doc(hidden)]
     pub stop_summary: Option<StopSummary>,
 }
