@@ -7,7 +7,7 @@ pub(crate) mod log;
 mod retries;
 
 use crate::authorization::{Answer, Authorizer};
-use crate::records::import::row::Doubt;
+use crate::records::import::row::UncertainPart;
 use crate::records::log::marks::{self, Marks};
 use crate::records::log::restores::RestoreGap;
 use crate::records::usage::judgement::{Judgement, Ruling, is_beyond_knowledge, question};
@@ -197,7 +197,7 @@ impl Prediction {
         let stated = self.context.named(VERSION);
         let has_conflict = stated.is_some_and(|stated| stated != self.version.as_str());
         let marks = Marks::default().with(RecordMark::Conflict, has_conflict);
-        let conflict = has_conflict.then_some(Doubt::Grant);
+        let conflict = has_conflict.then_some(UncertainPart::Grant);
 
         let time = self.time(authorizer);
         let at = time.unwrap_or(authorizer.present());
@@ -216,7 +216,7 @@ impl Prediction {
             Judgement::authorize(authorizer, kind, Some(&self.subject), context, at, marks);
 
         if is_beyond_knowledge(at, ruling.unavailable.is_some(), restore, authorizer.now()) {
-            return ruling.with_doubt(Some(Doubt::Subject));
+            return ruling.with_doubt(Some(UncertainPart::Subject));
         }
         // A batch may be written long after its calls, so a stop that is in force now says nothing about them.
         if time.is_none()
@@ -224,7 +224,7 @@ impl Prediction {
             && was_ever_covered(&self.subject, context, authorizer.state(), at)
         {
             ruling.marks = ruling.marks.with(RecordMark::Undated, true);
-            return ruling.with_doubt(Some(Doubt::Subject));
+            return ruling.with_doubt(Some(UncertainPart::Subject));
         }
         ruling.with_doubt(conflict)
     }

@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use crate::node::{Node, NodeBuilder, NodeError, Replication};
+use crate::node::{Node, NodeBuilder, NodeError};
 use althing::authorization::{Answer, Authorizer, Question, Unavailable};
 use althing::internal::ledger::reading_pages;
 use althing::ledger::past::{AsOf, NoSuchPoint};
@@ -25,7 +25,7 @@ impl Node {
     /// # Errors
     /// If the answer is unavailable, or the name is both a model's and an agent's. Treat that as a denial.
     pub fn authorize(&self, name: &SubjectName, context: &Context) -> Result<Answer, NodeError> {
-        let mut authorizer = Replication::of(self).authorizer_in_touch()?;
+        let mut authorizer = self.authorizer_in_touch()?;
         // Another process may have appended the entries that this answer depends on, so pin them before answering.
         if self.has_head_to_pin() && !self.run_unless_stalled(Self::pin_if_new) {
             authorizer = self.authorizer()?;
@@ -57,7 +57,7 @@ impl Node {
     /// If the ledger can't be read, or has no such point.
     pub fn state_at(&self, asked: AsOf) -> Result<Moment, NodeError> {
         if asked.known.is_none() && asked.judged.is_none() {
-            Replication::of(self).authorizer_in_touch()?;
+            self.authorizer_in_touch()?;
         }
         let moment = self.ledger().moment(asked, &Cancellation::default())?;
         Ok(moment.ok_or(NoSuchPoint)?)

@@ -72,8 +72,8 @@ pub mod internal {
     pub use crate::driver::worker::BackgroundWorker;
     pub use crate::node::cosigning::CheckpointKeeper;
     pub use crate::node::{
-        AbandonedDatabase, AnchorOccasion, AnchorProgress, Attendant, EarlierAttempt, HostAbsence,
-        KeptStop, NextAnchor, PythonHoldup, StopSummary,
+        AbandonedDatabase, AnchorOccasion, AnchorProgress, EarlierAttempt, HostAbsence, KeptStop,
+        NextAnchor, PythonHoldup, StopSummary, StopWatcher,
     };
     pub use crate::node::{BackgroundReplay, ConfirmedStop, FindVotingKey, Mesh, OpenLease};
     pub use crate::node::{

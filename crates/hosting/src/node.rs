@@ -50,7 +50,7 @@
 //! | `actions/stop_wording.rs` | puts that into words |
 //! | `actions/stop_delivery.rs`, [`sending`] | get a stop to a server, and then into the ledger |
 //! | [`delivery`] | works out who has a stop's ballots |
-//! | [`attendant`] | lets a person at a terminal follow a stop, and end its waits |
+//! | [`stop_watcher`] | lets a person at a terminal follow a stop, and end its waits |
 //! | [`submit`] | sends signed statements to this ledger, the host or the cluster |
 //! | [`anchors`] | anchors the records in the ledger, and verifies them against their anchors |
 //! | [`gate`] | checks whether the host may write: its key, its history, its clock and its wait after starting |
@@ -101,7 +101,6 @@ mod submit;
 mod sync;
 
 mod anchors;
-mod attendant;
 mod builder;
 mod cluster;
 mod confirm;
@@ -138,6 +137,7 @@ mod servers;
 mod shared_use;
 mod slow_host;
 mod snapshot;
+mod stop_watcher;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -166,7 +166,6 @@ pub use actions::{
     StopSummary, Submission,
 };
 pub use anchors::{AnchorOccasion, AnchorProgress, NextAnchor};
-pub use attendant::Attendant;
 pub use builder::{JoinOptions, NodeBuilder, Serving};
 pub(crate) use confirm::NextRound;
 pub use confirm::{Original, OtherMachine, PythonHoldup, note_move_to_database, set_original};
@@ -185,6 +184,7 @@ pub use receipts::{CompletedReceipt, CompletionError, Receipts, RecordedStop};
 pub use report::{HostAbsence, NodeReport, Reach};
 pub use shared_use::UseLists;
 pub use snapshot::BackgroundReplay;
+pub use stop_watcher::StopWatcher;
 pub use sync::{SyncOptions, SyncPurpose, SyncReport};
 
 /// An installation: a ledger directory with its keys, as the host, a replica or a cluster node.
@@ -235,7 +235,7 @@ pub struct Node {
     host_clock: Mutex<Option<host_clock::ClockReading>>,
     peers: gossip::Peers,
     acknowledgements: delivery::Acknowledgements,
-    attendant: Mutex<Weak<Attendant>>,
+    watcher: Mutex<Weak<StopWatcher>>,
     freshness: freshness::Freshness,
     attempts: cut_off::Attempts,
     /// The entries that replaced the keys with which machines have tried to log in, by term and key fingerprint.

@@ -199,7 +199,7 @@ impl World<'_> {
     }
 
     /// Runs a member's operator tasks, and schedules a sync if its machine is stale or may have something to exchange.
-    pub(crate) fn tend_machine(&mut self, member: usize) {
+    pub(crate) fn operate_and_schedule_sync(&mut self, member: usize) {
         self.operate(member);
         let Some(machines) = self
             .machines()

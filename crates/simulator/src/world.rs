@@ -457,7 +457,7 @@ impl<'s> World<'s> {
             }
             Mode::Host => {
                 self.check_pending_stops(member);
-                self.tend_machine(member);
+                self.operate_and_schedule_sync(member);
             }
             Mode::Cluster => self.tend_node(member),
         }

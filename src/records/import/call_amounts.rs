@@ -5,7 +5,7 @@ use super::log_line::unquoted;
 use super::obstacles::{Text, has_wrong_shape, has_wrong_shape_in, is_serialized};
 use super::paths::{list_of, select_in};
 use super::report::{Problem, excerpt};
-use super::row::{Doubt, Row};
+use super::row::{Row, UncertainPart};
 use super::subject_keys::{INVALID, bare_name, paths_for};
 use crate::records::{LogMember, LogOptions, LogReport, RecordKind, RecordMark};
 use crate::values::scope::ScopeKey;
@@ -55,7 +55,7 @@ pub(crate) fn largest(
     let largest = largest.map(|(_, amount)| amount);
     if let Some((why, advice)) = doubt {
         row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
-        row.doubt(Doubt::Grant, Problem::Amount, &why, &advice, report);
+        row.doubt(UncertainPart::Grant, Problem::Amount, &why, &advice, report);
         return largest.or_else(|| Some(INVALID.to_owned()));
     }
     largest

@@ -12,7 +12,7 @@ use super::obstacles::{Text, has_wrong_shape, is_damaged, is_serialized};
 use super::paths::{children, first, list_of, select, split};
 use super::presets::{CALL, DISTINCT, REPEAT, WRAPPED};
 use super::report::Problem;
-use super::row::{Doubt, Row};
+use super::row::{Row, UncertainPart};
 use crate::records::{LogMember, LogOptions, LogReport, Preset, RecordKind};
 use crate::values::time::Timestamp;
 
@@ -163,19 +163,19 @@ impl<'a> CallReader<'a> {
             row.read(parsed.is_some(), report);
             if let Some(path) = &call.hidden_at {
                 // Without its tool, the call is also outside a grant that names tools.
-                row.doubt_shape(Doubt::Scope, path, report);
+                row.doubt_shape(UncertainPart::Scope, path, report);
             }
             // If a condition can't be evaluated, the row may not be a real call at all.
             let mut paths = rules.filter.0.keys().chain(rules.denied.0.keys());
             if let Some(path) = paths.find(|path| is_unreadable(path))
                 && !rules.denied.any_holds(text, fields)
             {
-                row.doubt_shape(Doubt::Subject, path, report);
+                row.doubt_shape(UncertainPart::Subject, path, report);
             }
             if is_too_many {
                 let why = "the row holds too many calls to judge";
                 row.doubt(
-                    Doubt::Grant,
+                    UncertainPart::Grant,
                     Problem::Malformed,
                     why,
                     "log one in each row",

@@ -7,7 +7,7 @@ use std::ops::{Range, RangeInclusive};
 use std::rc::Rc;
 
 use super::report::Problem;
-use super::row::{Doubt, Row};
+use super::row::{Row, UncertainPart};
 use super::row_context::CallQuestion;
 use super::times::{HOUR, MINUTE};
 use crate::authorization::Authorizer;
@@ -82,7 +82,13 @@ impl<'a> Intervals<'a> {
             let why = "the time is too coarse: the call was allowed for only a part of the day, minute or second that it names";
             let advice = "such calls are unjudged; if the log has a more precise time, name it with --time, or with `time` in a mapping";
             row.marks = row.marks.with(RecordMark::CoarseTime, true);
-            row.doubt(Doubt::Subject, Problem::CoarseTime, why, advice, report);
+            row.doubt(
+                UncertainPart::Subject,
+                Problem::CoarseTime,
+                why,
+                advice,
+                report,
+            );
         }
 
         // The time of the call's answer shows that UTC is right.
@@ -97,7 +103,13 @@ impl<'a> Intervals<'a> {
             if !is_coarse {
                 let why = "the time has no offset, and the verdict depends on its zone";
                 let advice = "name the log's zone, such as UTC or Europe/Berlin, with --timezone, or with `timezone` in a mapping";
-                row.doubt(Doubt::Subject, Problem::DecisiveZone, why, advice, report);
+                row.doubt(
+                    UncertainPart::Subject,
+                    Problem::DecisiveZone,
+                    why,
+                    advice,
+                    report,
+                );
             }
         }
     }

@@ -11,7 +11,7 @@ use super::log_line::{lines_of, short, unquoted};
 use super::mapping;
 use super::repeats::{Match, Repeats, Route};
 use super::report::{Problem, excerpt};
-use super::row::{Doubt, Row};
+use super::row::{Row, UncertainPart};
 use super::row_context::{CallQuestion, ContextReader};
 use super::subject_keys::RowValues;
 use crate::authorization::{Authorizer, Fault, Unavailable};
@@ -56,7 +56,7 @@ type CallKey = (
     (
         Marks,
         RecordKind,
-        Option<Doubt>,
+        Option<UncertainPart>,
         Option<(u64, GrantId, bool)>,
     ),
 );
@@ -113,7 +113,13 @@ impl<'a> Judge<'a> {
                     Fault::Restored.hint(),
                 ),
             };
-            row.doubt(Doubt::Subject, Problem::Unavailable, &why, hint, report);
+            row.doubt(
+                UncertainPart::Subject,
+                Problem::Unavailable,
+                &why,
+                hint,
+                report,
+            );
             let index = self.answer(row, question);
             return self.answers.get(index);
         }

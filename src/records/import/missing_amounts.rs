@@ -7,7 +7,7 @@ use super::log_line::{fields_of, unquoted};
 use super::mapping::values::{List, quoted};
 use super::paths::{fold, search, select};
 use super::report::{Problem, excerpt};
-use super::row::{Doubt, Row};
+use super::row::{Row, UncertainPart};
 use crate::records::{LogMember, LogReport, RecordKind, RecordMark};
 
 /// Returns whether a call in which the limited value `name` was not found is known to have none.
@@ -61,7 +61,7 @@ pub(crate) fn doubt(row: &mut Row<'_>, name: &str, report: &mut LogReport) {
         "name its field with --context-field {name}=FIELD, or say which calls have none in a mapping, which --mapping FILE --dry-run drafts"
     );
     row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
-    row.doubt(Doubt::Grant, Problem::Amount, &why, &advice, report);
+    row.doubt(UncertainPart::Grant, Problem::Amount, &why, &advice, report);
 }
 
 /// Notes that a call has the limited value `name`, which shows that the mapping's paths fit the log.
@@ -96,6 +96,12 @@ pub(in crate::records) fn note_absent(
     if row.kind == RecordKind::Prediction && paths.iter().all(lacks_field) {
         let why = format!("a grant limits {name}, but the call has no field {paths}");
         row.marks = row.marks.with(RecordMark::DoubtfulAmount, true);
-        row.doubt(Doubt::Grant, Problem::MissingField, &why, &advice(), report);
+        row.doubt(
+            UncertainPart::Grant,
+            Problem::MissingField,
+            &why,
+            &advice(),
+            report,
+        );
     }
 }

@@ -71,7 +71,7 @@ fn person_in(value: Cow<'_, str>) -> Cow<'_, str> {
 /// What is uncertain about a call, from the least to the most. A call is unjudged if the doubt could change its
 /// verdict.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Doubt {
+pub(crate) enum UncertainPart {
     /// The call may not really be within its grant. This affects only a verdict of `granted`.
     Grant,
     /// A value that the grant's scope needs is missing. This also affects `out-of-scope`.
@@ -80,7 +80,7 @@ pub(crate) enum Doubt {
     Subject,
 }
 
-impl Doubt {
+impl UncertainPart {
     pub(crate) fn reaches(self, reason: CheckReason) -> bool {
         match reason {
             CheckReason::Granted => true,
@@ -126,7 +126,7 @@ pub(crate) struct Row<'a> {
     readable: Option<usize>,
     pub(crate) marks: Marks,
     /// The widest doubt, with its reason.
-    pub(crate) doubt: Option<(Doubt, String)>,
+    pub(crate) doubt: Option<(UncertainPart, String)>,
     /// The answer that the caller says it obeyed.
     pub(crate) yes: Option<Yes>,
     /// It was reported as malformed, so its input and its person can't be found.
@@ -242,7 +242,13 @@ impl<'a> Row<'a> {
         {
             let why = format!("a call at {} has no name", excerpt(&self.call.list));
             let advice = "add the path of its name to [[calls]] in a mapping";
-            self.doubt(Doubt::Grant, Problem::Conflict, &why, advice, report);
+            self.doubt(
+                UncertainPart::Grant,
+                Problem::Conflict,
+                &why,
+                advice,
+                report,
+            );
         }
 
         self.settle_time(report);
@@ -347,7 +353,13 @@ impl<'a> Row<'a> {
         {
             let why = "this is not a JSON object, so the mapping's paths can't be read";
             let advice = r#"it may be cut off, have a prefix, or be a comment; in a log of text, read the lines with `pattern`, or select the calls with where = { "." = "*TEXT*" }"#;
-            self.doubt(Doubt::Subject, Problem::Malformed, why, advice, report);
+            self.doubt(
+                UncertainPart::Subject,
+                Problem::Malformed,
+                why,
+                advice,
+                report,
+            );
             self.is_malformed = true;
         } else if !is_object && self.text.starts_with('{') {
             let why = "this is not valid JSON";
@@ -355,7 +367,13 @@ impl<'a> Row<'a> {
             self.is_malformed = true;
             // Other text in braces is a printed value, which has no fields to miss.
             if self.text[1..].trim_start().starts_with('"') {
-                self.doubt(Doubt::Grant, Problem::Malformed, why, advice, report);
+                self.doubt(
+                    UncertainPart::Grant,
+                    Problem::Malformed,
+                    why,
+                    advice,
+                    report,
+                );
             } else {
                 report.note(Problem::Malformed, why, || format!("{why}; {advice}"));
             }
@@ -381,14 +399,14 @@ impl<'a> Row<'a> {
             let advice = "if the trace continues in other files, join them, as with `cat FILES > all.json`; \
                 otherwise add the agent's field, such as resource.attributes.gen_ai.agent.name, to a mapping's `agent`, \
                 or pass it to --model";
-            self.doubt(Doubt::Subject, Problem::Orphan, why, advice, report);
+            self.doubt(UncertainPart::Subject, Problem::Orphan, why, advice, report);
         }
     }
 
     /// Notes a doubt, which keeps the call from being granted, and reports the reason.
     pub(crate) fn doubt(
         &mut self,
-        doubt: Doubt,
+        doubt: UncertainPart,
         problem: Problem,
         why: &str,
         advice: &str,
@@ -492,7 +510,7 @@ impl<'a> Row<'a> {
                 }
                 let may_be_hidden = hit.is_nested && (!is_found || hit.path.contains('*'));
                 if may_be_hidden && !is_alias && self.is_name_hidden(hit) {
-                    self.doubt_shape(Doubt::Grant, &hit.path, report);
+                    self.doubt_shape(UncertainPart::Grant, &hit.path, report);
                 }
             }
         }
@@ -512,7 +530,7 @@ impl<'a> Row<'a> {
     }
 
     /// Keeps the call from being granted, because a mapped path can't be followed.
-    pub(crate) fn doubt_shape(&mut self, doubt: Doubt, path: &str, report: &mut LogReport) {
+    pub(crate) fn doubt_shape(&mut self, doubt: UncertainPart, path: &str, report: &mut LogReport) {
         let why = format!(
             "{} can't be read, because a value on the way has another shape",
             excerpt(path)
@@ -675,7 +693,13 @@ impl<'a> Row<'a> {
         if names.iter().filter(|name| *name != "null").count() > found {
             let why = format!("{} leaves out other tool calls of its list", excerpt(path));
             let advice = format!("pass --tool {}", excerpt(&all));
-            self.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
+            self.doubt(
+                UncertainPart::Grant,
+                Problem::Conflict,
+                &why,
+                &advice,
+                report,
+            );
         }
     }
 

@@ -10,7 +10,7 @@ use super::intervals::Intervals;
 use super::log_line::unquoted;
 use super::mapping::values::UNAPPROVED;
 use super::report::{Problem, excerpt};
-use super::row::{Doubt, Row};
+use super::row::{Row, UncertainPart};
 use super::subject_keys::{RowValues, SubjectKeys};
 use super::subjects::{KnownNames, NameStanding};
 use super::times::Precision;
@@ -195,7 +195,13 @@ impl<'a> ContextReader<'a> {
             {
                 let why = format!("the field {} names {other}, and is not read", excerpt(path));
                 let advice = "pass it to --model if that was called, or else to --drop, or draft a mapping with --mapping FILE --dry-run";
-                row.doubt(Doubt::Grant, Problem::Conflict, &why, advice, report);
+                row.doubt(
+                    UncertainPart::Grant,
+                    Problem::Conflict,
+                    &why,
+                    advice,
+                    report,
+                );
             } else if !may_run && (other.is_some() || found.is_likely && self.options.is_imported) {
                 report.note(Problem::Name, path, || {
                     format!(
@@ -238,7 +244,7 @@ impl<'a> ContextReader<'a> {
                 && row
                     .doubt
                     .as_ref()
-                    .is_none_or(|(doubt, _)| *doubt < Doubt::Subject)
+                    .is_none_or(|(doubt, _)| *doubt < UncertainPart::Subject)
             {
                 let advice = match self.options.mapping {
                     Some(_) => {
@@ -247,7 +253,7 @@ impl<'a> ContextReader<'a> {
                     None => "pass --subject, or name its field with --model",
                 };
                 row.doubt(
-                    Doubt::Subject,
+                    UncertainPart::Subject,
                     Problem::NoSubject,
                     "this call names no model or agent",
                     advice,
@@ -515,5 +521,5 @@ fn doubt_name(
     } else {
         "map it with --subjects, or draft a mapping with --mapping FILE --dry-run".to_owned()
     };
-    row.doubt(Doubt::Subject, problem, &why, &advice, report);
+    row.doubt(UncertainPart::Subject, problem, &why, &advice, report);
 }

@@ -13,7 +13,7 @@ use super::mapping::values::List;
 use super::missing_amounts;
 use super::paths::{select, select_in};
 use super::report::{Problem, excerpt};
-use super::row::{Doubt, Row};
+use super::row::{Row, UncertainPart};
 use crate::records::usage::judgement::grant_kinds;
 use crate::records::{LogMember, LogOptions, LogReport, RecordMark};
 use crate::rules::grants::{CheckReason, Grant};
@@ -135,7 +135,7 @@ impl Source {
         if options.mapping.is_some() && values.iter().any(|json| json.starts_with(['[', '{'])) {
             let why = format!("the {key} is a list or an object");
             let advice = "give the path of one value under `context`";
-            row.doubt(Doubt::Scope, Problem::Shape, &why, advice, report);
+            row.doubt(UncertainPart::Scope, Problem::Shape, &why, advice, report);
         }
         if values.iter().any(|other| unquoted(other) != value) {
             let why = format!("the call has several values for {key}");
@@ -143,7 +143,13 @@ impl Source {
                 "name the one that counts, with --context-field {key}=FIELD or under `context` in a mapping"
             );
             row.marks = row.marks.with(RecordMark::Conflict, true);
-            row.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
+            row.doubt(
+                UncertainPart::Grant,
+                Problem::Conflict,
+                &why,
+                &advice,
+                report,
+            );
         }
         Some(value)
     }
@@ -307,7 +313,13 @@ impl SubjectKeys {
                         excerpt(&value)
                     );
                     row.marks = row.marks.with(RecordMark::Conflict, true);
-                    row.doubt(Doubt::Grant, Problem::Conflict, &why, &advice, report);
+                    row.doubt(
+                        UncertainPart::Grant,
+                        Problem::Conflict,
+                        &why,
+                        &advice,
+                        report,
+                    );
                 }
                 None => {}
             }
@@ -416,13 +428,13 @@ impl SubjectKeys {
                 } else {
                     Problem::MissingField
                 };
-                row.doubt(Doubt::Scope, problem, &why, &advice, report);
+                row.doubt(UncertainPart::Scope, problem, &why, &advice, report);
             }
             // The amount has been reported already.
             None if !open.is_empty() => row
                 .doubt
                 .iter_mut()
-                .for_each(|(doubt, _)| *doubt = Doubt::Scope.max(*doubt)),
+                .for_each(|(doubt, _)| *doubt = UncertainPart::Scope.max(*doubt)),
             None => {}
         }
     }

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::obeyed::Yes;
 use crate::authorization::{Answer, Authorizer, LocalDenial, Question, Unavailable};
-use crate::records::import::row::Doubt;
+use crate::records::import::row::UncertainPart;
 use crate::records::log::marks::Marks;
 use crate::records::log::restores::RestoreGap;
 use crate::records::{RecordKind, RecordMark, StoredRecord, is_late};
@@ -71,7 +71,7 @@ impl Ruling {
 
     /// Marks the call as unjudged if the doubt could change its verdict. Released readers don't know that mark, so the
     /// stored reason is never `granted`.
-    pub(crate) fn with_doubt(mut self, doubt: Option<Doubt>) -> Self {
+    pub(crate) fn with_doubt(mut self, doubt: Option<UncertainPart>) -> Self {
         if doubt.is_some_and(|doubt| doubt.reaches(self.judgement.reason)) {
             self.marks = self.marks.with(RecordMark::Unjudged, true);
             if self.judgement.reason == CheckReason::Granted {

@@ -15,8 +15,8 @@ mod prepare;
 mod repeats;
 mod stop_assessment;
 mod stop_delivery;
-mod stop_doubt;
 mod stop_outcome;
+mod stop_uncertainty;
 mod stop_wording;
 
 use std::io;

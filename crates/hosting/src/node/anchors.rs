@@ -27,6 +27,25 @@ const RESERVE: u32 = 50;
 const DAILY_RESERVE: u32 = 20;
 
 impl Node {
+    pub(crate) fn keep_for_next_start(&self, anchor: &Command) -> Result<bool, NodeError> {
+        if self.is_cache || !guards::has_replicas(self.dir()) {
+            return Ok(false);
+        }
+        let anchor = slice::from_ref(anchor);
+        let (Admission::Record | Admission::Refuse(Reason::Starting)) = self.admission(anchor)?
+        else {
+            return Ok(false);
+        };
+
+        // The follower is still running, and would record the anchor in its next step.
+        if let Some(server) = &self.server {
+            server.is_closing.store(true, SeqCst);
+        }
+        let term = self.latest_view()?.state.term;
+        queue::change(self.dir(), |queue| queue.accept(anchor, term, self.now()))?;
+        Ok(true)
+    }
+
     /// Verifies the records beside the ledger, and signs their head into the ledger with the member's machine key. After
     /// that, [`verify_records`](Self::verify_records) notices any change to them. Call it daily and at shutdown.
     ///
@@ -292,9 +311,7 @@ impl<'a> NextAnchor<'a> {
         anchor: Command,
         occasion: AnchorOccasion,
     ) -> Result<AnchorProgress, NodeError> {
-        if occasion == AnchorOccasion::Shutdown
-            && Replication::of(self.node).keep_for_next_start(&anchor)?
-        {
+        if occasion == AnchorOccasion::Shutdown && self.node.keep_for_next_start(&anchor)? {
             return Ok(AnchorProgress::Kept);
         }
         match self.node.submit(&[anchor]) {
@@ -310,22 +327,6 @@ impl Replication<'_> {
     ///
     /// No replica could fetch an entry that is written now, so a restore of this host would wait for it forever.
     pub fn keep_for_next_start(&self, anchor: &Command) -> Result<bool, NodeError> {
-        let node = self.node;
-        if node.is_cache || !guards::has_replicas(node.dir()) {
-            return Ok(false);
-        }
-        let anchor = slice::from_ref(anchor);
-        let (Admission::Record | Admission::Refuse(Reason::Starting)) = node.admission(anchor)?
-        else {
-            return Ok(false);
-        };
-
-        // The follower is still running, and would record the anchor in its next step.
-        if let Some(server) = &node.server {
-            server.is_closing.store(true, SeqCst);
-        }
-        let term = node.latest_view()?.state.term;
-        queue::change(node.dir(), |queue| queue.accept(anchor, term, node.now()))?;
-        Ok(true)
+        self.node.keep_for_next_start(anchor)
     }
 }

@@ -333,7 +333,7 @@ impl NodeBuilder {
             host_clock: Mutex::default(),
             peers: super::gossip::Peers::default(),
             acknowledgements: Default::default(),
-            attendant: Mutex::default(),
+            watcher: Mutex::default(),
             freshness: super::freshness::Freshness::default(),
             attempts: super::cut_off::Attempts::default(),
             rotations: Mutex::default(),

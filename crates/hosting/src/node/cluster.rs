@@ -42,22 +42,15 @@ impl ClusterRole<'_> {
     /// The status of this directory's running cluster node; `None` in any other role.
     #[must_use]
     pub fn cluster_status(&self) -> Option<Result<ClusterStatus, NodeError>> {
-        let is_asked = self.node.role() == Role::ClusterNode && !self.node.options.is_offline;
-        is_asked.then(|| Ok(cluster::status(self.node.dir())?))
+        self.node.cluster_status()
     }
 
     /// A warning for voters about the effect of `action` on the cluster, if there is a risk.
     #[must_use]
     pub fn cluster_warning(&self, state: &State, action: &Action) -> Option<String> {
-        self.cluster_risk(state, action)
+        self.node
+            .cluster_risk(state, action)
             .map(|risk| risk.to_string())
-    }
-
-    pub(super) fn cluster_risk(&self, state: &State, action: &Action) -> Option<ClusterRisk> {
-        if !changes_members(action) {
-            return None;
-        }
-        self.cluster_status()?.ok()?.nodes.risk(state, action)
     }
 
     /// The entry and height at which a cluster node in this directory starts. A host chooses them, and a replica asks
@@ -144,6 +137,18 @@ impl ClusterRole<'_> {
 }
 
 impl Node {
+    pub(crate) fn cluster_status(&self) -> Option<Result<ClusterStatus, NodeError>> {
+        let is_asked = self.role() == Role::ClusterNode && !self.options.is_offline;
+        is_asked.then(|| Ok(cluster::status(self.dir())?))
+    }
+
+    pub(crate) fn cluster_risk(&self, state: &State, action: &Action) -> Option<ClusterRisk> {
+        if !changes_members(action) {
+            return None;
+        }
+        self.cluster_status()?.ok()?.nodes.risk(state, action)
+    }
+
     /// The path of the file that marks this term as a cluster's. It is next to the signing journal, which a restore
     /// leaves alone.
     fn cluster_marker(&self, state: &State) -> Option<PathBuf> {

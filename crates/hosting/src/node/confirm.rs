@@ -46,7 +46,7 @@ pub use machines::OtherMachine;
 use progress::{ConfirmationProgress, LOCK_TIMEOUT};
 pub use python::PythonHoldup;
 use recorded::add_recorded_calls;
-use signer::Signer;
+use signer::ConfirmationSigner;
 
 /// The holdings, with the directory's stamp and the stops for which they were listed.
 type CachedHoldings = (Stamp, Vec<ProposalId>, Arc<Holdings>);

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use super::{ClusterRole, Node, NodeError, Replication, SyncReport};
+use super::{Node, NodeError, SyncReport};
 use crate::error::CopyError;
 use crate::heads::{has_majority, merge, sign_head};
 use crate::protocol::role::Reason;
@@ -43,7 +43,7 @@ impl Node {
         signers: &mut [JournaledKey],
         max_age: Seconds,
     ) -> Result<Checkpoint, NodeError> {
-        Replication::of(self).check_not_restored()?;
+        self.check_not_restored()?;
 
         let mut view = self.ledger.view()?;
         let mut older = None;
@@ -340,7 +340,7 @@ impl CheckpointKeeper {
         view: &LedgerView,
         is_new_change: bool,
     ) -> Result<(), NodeError> {
-        let Some(status) = ClusterRole::of(node).cluster_status().transpose()? else {
+        let Some(status) = node.cluster_status().transpose()? else {
             return Ok(());
         };
         let nodes = status.nodes;

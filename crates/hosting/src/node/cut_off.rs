@@ -28,22 +28,7 @@ impl Replication<'_> {
     /// As [`Node::authorizer`], but an installation that is cut off first tries to get in touch, so that a laptop or a
     /// monthly job is not refused. Call it without holding any of the node's locks.
     pub fn authorizer_in_touch(&self) -> Result<Authorizer, Unavailable> {
-        let node = self.node;
-        let authorizer = node.authorizer()?;
-        if !authorizer.is_cut_off() {
-            return Ok(authorizer);
-        }
-
-        let _running = node.attempts.running.lock();
-        if !node.has_just_attempted() {
-            // The health reports a failure of either.
-            let _ = node.read_database();
-            let _ = node.sync_with(SyncOptions {
-                asks_everyone: true,
-                ..SyncOptions::CHECK
-            });
-        }
-        node.authorizer()
+        self.node.authorizer_in_touch()
     }
 
     /// For how long this server has been out of touch. Its replicas are told, because they are no better informed.
@@ -57,6 +42,24 @@ impl Replication<'_> {
 }
 
 impl Node {
+    pub(crate) fn authorizer_in_touch(&self) -> Result<Authorizer, Unavailable> {
+        let authorizer = self.authorizer()?;
+        if !authorizer.is_cut_off() {
+            return Ok(authorizer);
+        }
+
+        let _running = self.attempts.running.lock();
+        if !self.has_just_attempted() {
+            // The health reports a failure of either.
+            let _ = self.read_database();
+            let _ = self.sync_with(SyncOptions {
+                asks_everyone: true,
+                ..SyncOptions::CHECK
+            });
+        }
+        self.authorizer()
+    }
+
     /// Notes that this process has just asked the host and the peers, whether or not they answered.
     pub(super) fn note_attempt(&self) {
         *self.attempts.ended_at.lock() = Some(self.now());

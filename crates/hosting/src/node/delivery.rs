@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use parking_lot::Mutex;
 
-use super::parts::{ClusterRole, EnforcementPoints, Replication};
+use super::parts::Replication;
 use super::{Node, NodeError, NodeReport};
 use crate::peers::SyncMessage;
 use crate::protocol::delivery::{self, Listing, Selection, StopDelivery, UnrecordedStop};
@@ -101,7 +101,7 @@ impl Node {
             .answering
             .lock()
             .insert(key(url).to_owned());
-        self.tell_attendant();
+        self.notify_watcher();
     }
 
     /// What the ledger lacks of the selected stops, as far as it concerns `member`.
@@ -218,7 +218,7 @@ impl Node {
         };
 
         let ids = BTreeSet::from_iter(stops.iter().map(|stop| stop.proposal));
-        let confirmed = EnforcementPoints::of(self).known_stops(&authorizer, &ids);
+        let confirmed = self.known_stops(&authorizer, &ids);
         if confirmed.len() == ids.len() {
             members.retain(|member| !confirmed.iter().all(|stop| stop.has_report_from(member)));
         }
@@ -228,7 +228,7 @@ impl Node {
     /// The names of the members that neither run nor visit a server which has `stops`.
     fn members_without(&self, stops: &[UnrecordedStop]) -> Vec<String> {
         let everyone = vec!["the other members".to_owned()];
-        match ClusterRole::of(self).cluster_status() {
+        match self.cluster_status() {
             Some(Ok(cluster)) => return cluster.quorum.missing,
             Some(Err(_)) => return everyone,
             None => {}

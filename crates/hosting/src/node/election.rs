@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::parts::{Elections, Replication};
+use super::parts::Elections;
 use super::{Node, NodeError, SyncReport};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
@@ -206,7 +206,7 @@ impl Elections<'_> {
     /// Makes this directory the host's again. The operator asserts that no other machine is hosting, and that no
     /// replica will return missing entries. Fails while the installation waits after a restore.
     pub fn resume_hosting(&self) -> Result<(), NodeError> {
-        Replication::of(self.node).check_not_restored()?;
+        self.node.check_not_restored()?;
         self.resume_discarding_history()
     }
 

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
+use super::list_exchange::ListExchange;
 use super::parts::Replication;
 use super::requests::no_member;
-use super::{Node, NodeError, UseLists};
+use super::{Node, NodeError};
 use crate::heads::{shorten, signers_tag};
 use crate::history::{RestoredEntries, Seen, SeenHash, contains, has_entry, recorded_statements};
 use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage};
@@ -117,7 +118,7 @@ impl Replication<'_> {
             ballots: Vec::new(),
             ..self.node.pack(&view, Some(&message), header.from, mode)
         };
-        UseLists::of(self.node).answer(&message, &mut reply, &view.state);
+        ListExchange { node: self.node }.answer(&message, &mut reply, &view.state);
         Ok(reply)
     }
 

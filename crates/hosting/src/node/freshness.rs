@@ -31,7 +31,7 @@ impl Replication<'_> {
     /// or this server from the host. Its replicas are no better informed, so they are told.
     #[must_use]
     pub fn isolation(&self) -> Option<Duration> {
-        self.isolation_of_host().max(self.outage())
+        self.node.isolation_of_host().max(self.outage())
     }
 
     /// The age of the ledger, if this installation has noticed that it gets no new entries.
@@ -50,18 +50,17 @@ impl Replication<'_> {
         }
         Some(Duration::from_secs(health.host_age()?.get()))
     }
-
-    /// For how long the host could have missed a revocation. `None` while it is only between two polls.
-    fn isolation_of_host(&self) -> Option<Duration> {
-        let node = self.node;
-        let view = node.ledger.last_view()?;
-        let since = Contacts::load(node.dir()).informed_at(node.role(), &view.state, node.now())?;
-        let age = Duration::from_micros(difference(node.now(), since).try_into().ok()?);
-        (!node.is_host() || age > node.heartbeat() * 3 / 2).then_some(age)
-    }
 }
 
 impl Node {
+    /// For how long the host could have missed a revocation. `None` while it is only between two polls.
+    pub(crate) fn isolation_of_host(&self) -> Option<Duration> {
+        let view = self.ledger.last_view()?;
+        let since = Contacts::load(self.dir()).informed_at(self.role(), &view.state, self.now())?;
+        let age = Duration::from_micros(difference(self.now(), since).try_into().ok()?);
+        (!self.is_host() || age > self.heartbeat() * 3 / 2).then_some(age)
+    }
+
     /// The time between two syncs or polls: a quarter of the strictest freshness limit, so that a healthy group never
     /// exceeds it.
     pub(crate) fn heartbeat(&self) -> Duration {
@@ -174,10 +173,7 @@ impl Node {
     /// Starts an exchange with a host that reports itself isolated, in case it can't open connections to the members'
     /// servers.
     pub(crate) fn reassure_host(&self) {
-        if self.is_announced()
-            && !self.is_host()
-            && Replication::of(self).isolation_of_host().is_some()
-        {
+        if self.is_announced() && !self.is_host() && self.isolation_of_host().is_some() {
             self.exchange_with_followed();
         }
     }

@@ -75,16 +75,7 @@ impl Replication<'_> {
     /// Returns whether this host adds no entry until the time is [confirmed](Node::confirm_time).
     #[must_use]
     pub fn doubts_clock(&self) -> bool {
-        if self.node.role() != Role::Host {
-            return false;
-        }
-        let has_jumped = self
-            .node
-            .ledger
-            .trouble()
-            .is_some_and(|it| it.code == codes::CLOCK_JUMPED);
-        let writable = self.node.check_writable();
-        has_jumped || writable.is_err_and(|error| error.code() == Reason::Clock.code())
+        self.node.doubts_clock()
     }
 
     /// Accepts the time at a replica with a token as confirmation of this host's clock, unless members replicate the
@@ -99,6 +90,18 @@ impl Replication<'_> {
 }
 
 impl Node {
+    pub(crate) fn doubts_clock(&self) -> bool {
+        if self.role() != Role::Host {
+            return false;
+        }
+        let has_jumped = self
+            .ledger
+            .trouble()
+            .is_some_and(|it| it.code == codes::CLOCK_JUMPED);
+        let writable = self.check_writable();
+        has_jumped || writable.is_err_and(|error| error.code() == Reason::Clock.code())
+    }
+
     /// Examines the clock and the history before a server gives its first answer.
     pub(super) fn start_serving(&self) -> Result<(), NodeError> {
         self.check_not_moved()?;

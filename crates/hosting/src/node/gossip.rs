@@ -12,7 +12,8 @@ use parking_lot::Mutex;
 use serde_json::value::to_raw_value;
 
 use super::exchange::{ExchangeMode, summary};
-use super::{Node, NodeError, Replication, UseLists};
+use super::list_exchange::ListExchange;
+use super::{Node, NodeError, Replication};
 use crate::error::CopyError;
 use crate::local_error::LocalError;
 use crate::peers::{
@@ -385,7 +386,7 @@ impl Node {
         }
         if let (Ok(last), ExchangeMode::WithUseLists) = (&outcome, mode) {
             // The next exchange tries again, and until then the older lists say how old they are.
-            let _ = UseLists::of(self).trade(peer, connection, last);
+            let _ = ListExchange { node: self }.trade(peer, connection, last);
         }
         outcome
     }
@@ -479,7 +480,7 @@ impl Node {
         let view = self.view_for_peers()?;
         let mut message = self.opening_message(&view, peer, theirs.as_ref(), stops, mode);
         let wants_lists = mode == ExchangeMode::WithUseLists;
-        let use_tag = wants_lists.then(|| UseLists::of(self).tag(&view.state));
+        let use_tag = wants_lists.then(|| ListExchange { node: self }.tag(&view.state));
 
         let mut rounds = 1..MAX_ROUNDS;
         let mut last = None;

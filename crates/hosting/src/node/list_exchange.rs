@@ -4,12 +4,9 @@
 //! the missing ones. Those rounds follow the exchange proper, so a list never delays a stop, and their failure is none
 //! of that exchange.
 
-use std::sync::atomic::Ordering::SeqCst;
-
 use serde_json::value::RawValue;
 
-use super::shared_use::UseLists;
-use super::{ExchangeMode, NodeError};
+use super::{ExchangeMode, Node, NodeError};
 use crate::peers::SyncMessage;
 use crate::protocol::exchange::Budget;
 use crate::protocol::facts::Facts;
@@ -22,12 +19,12 @@ use althing::{Digest, State};
 /// Each round takes at least four full lists each way, and the next exchange takes the rest.
 const MAX_ROUNDS: usize = 6;
 
-impl UseLists<'_> {
-    /// Returns whether this process has signed a list since the last call that the peers need at once.
-    pub(crate) fn take_news(&self) -> bool {
-        self.node.peers.has_new_use_list.swap(false, SeqCst)
-    }
+/// Trades the lists with peers.
+pub(super) struct ListExchange<'a> {
+    pub(super) node: &'a Node,
+}
 
+impl ListExchange<'_> {
     /// A hash that changes whenever the stored lists do.
     pub(super) fn tag(&self, state: &State) -> Digest {
         tag_of(&self.store(state).dates())

@@ -209,8 +209,7 @@ impl EnforcementPoints<'_> {
         authorizer: &Authorizer,
         ids: &BTreeSet<ProposalId>,
     ) -> Vec<ConfirmedStop> {
-        self.node
-            .outcomes(Stop::with_ids(authorizer, ids), authorizer)
+        self.node.known_stops(authorizer, ids)
     }
 
     /// The valid statements that bear on a stop, for a receipt.
@@ -232,6 +231,14 @@ impl Replication<'_> {
 }
 
 impl Node {
+    pub(crate) fn known_stops(
+        &self,
+        authorizer: &Authorizer,
+        ids: &BTreeSet<ProposalId>,
+    ) -> Vec<ConfirmedStop> {
+        self.outcomes(Stop::with_ids(authorizer, ids), authorizer)
+    }
+
     /// Stores the confirmations that are valid, new and about a known stop. Returns their number.
     pub(super) fn receive_confirmations(&self, offered: &[Signed<Confirmation>]) -> usize {
         let Some(authorizer) = (!offered.is_empty())

@@ -121,7 +121,7 @@ impl Node {
     /// If the host can't sign, the replica has no checkpoint yet, or the installation is waiting after a restore.
     pub fn checkpoint(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, NodeError> {
         // Even the stored checkpoint would let a replica take the backup for the current ledger.
-        Replication::of(self).check_not_restored()?;
+        self.check_not_restored()?;
         if self.role() == Role::ClusterNode {
             self.await_attestations()?;
         }

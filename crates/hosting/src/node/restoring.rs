@@ -47,17 +47,21 @@ impl Claims {
 impl Replication<'_> {
     /// Fails while the installation waits after a restore, and so must not vouch for its ledger.
     pub fn check_not_restored(&self) -> Result<(), NodeError> {
-        self.node.check_not_moved()?;
-        if restored::is_waiting(self.node.dir()) {
+        self.node.check_not_restored()
+    }
+}
+
+impl Node {
+    pub(crate) fn check_not_restored(&self) -> Result<(), NodeError> {
+        self.check_not_moved()?;
+        if restored::is_waiting(self.dir()) {
             let detail =
                 "the installation was restored from a backup, and its peers have not reported yet";
             return Err(Reason::Restored.because(detail));
         }
         Ok(())
     }
-}
 
-impl Node {
     /// Fails if a final backup has disabled this installation.
     pub(super) fn check_not_moved(&self) -> Result<(), NodeError> {
         if self.local().has(Fault::Moved) {

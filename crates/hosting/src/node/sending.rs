@@ -176,7 +176,7 @@ impl Node {
             has_sender: self.has_sending_process(stops),
         };
         self.acknowledgements.begin_attempt();
-        self.tell_attendant();
+        self.notify_watcher();
 
         let mut asked = BTreeSet::new();
         // The first answers may name more peers.
@@ -271,7 +271,7 @@ impl Node {
         }
     }
 
-    /// Runs `requests` to the server at `url`, and cuts them off once `should_end`, or the attendant gives up.
+    /// Runs `requests` to the server at `url`, and cuts them off once `should_end`, or the watcher gives up.
     pub(super) fn cut_off_when<T>(
         &self,
         url: &str,

@@ -28,14 +28,7 @@ impl Replication<'_> {
     /// It asks a lock and not the address, which may be reachable only from outside.
     #[must_use]
     pub fn unserved_address(&self, state: &State) -> Option<String> {
-        let node = self.node;
-        if node.server.is_some() {
-            return None;
-        }
-        let url = node
-            .announced_address(state)
-            .or_else(|| node.address_for_replicas(state))?;
-        (!node.is_served()).then_some(url)
+        self.node.unserved_address(state)
     }
 
     /// The address of this installation's server, if the group knows one.
@@ -60,6 +53,16 @@ impl Replication<'_> {
 }
 
 impl Node {
+    pub(crate) fn unserved_address(&self, state: &State) -> Option<String> {
+        if self.server.is_some() {
+            return None;
+        }
+        let url = self
+            .announced_address(state)
+            .or_else(|| self.address_for_replicas(state))?;
+        (!self.is_served()).then_some(url)
+    }
+
     /// The address that this installation has announced, if that is still its member's address.
     fn announced_address(&self, state: &State) -> Option<String> {
         let book = self.stored_book();

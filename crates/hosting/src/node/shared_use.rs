@@ -33,6 +33,11 @@ impl<'a> UseLists<'a> {
 }
 
 impl UseLists<'_> {
+    /// Returns whether this process has signed a list since the last call that the peers need at once.
+    pub(crate) fn take_news(&self) -> bool {
+        self.node.peers.has_new_use_list.swap(false, SeqCst)
+    }
+
     /// Signs a list of what was `found`, unless the last one will do. A server then takes it to its peers.
     pub fn share(&self, mut found: LocalUse) -> Result<(), NodeError> {
         let view = self.node.ledger.view()?;

@@ -403,7 +403,7 @@ impl Node {
                     .submit_each(host.as_ref(), commands, self.now())
             };
             // A member who watches a stop can end the wait.
-            let submitted = match self.attendant().and_then(|_| self.forwarding_url()) {
+            let submitted = match self.watcher().and_then(|_| self.forwarding_url()) {
                 Some(url) => self.cut_off_when(&url, &host, || false, submit),
                 None => submit(),
             };

@@ -136,7 +136,10 @@ impl Row<'_> {
         if let Some(doubt) = self.time_doubt.take() {
             // The row has a time that can't be read, and every verdict depends on the time.
             if self.options.mapping.is_some() && self.time.is_none() {
-                self.doubt = Some((super::Doubt::Subject, "the time can't be read".to_owned()));
+                self.doubt = Some((
+                    super::UncertainPart::Subject,
+                    "the time can't be read".to_owned(),
+                ));
             }
             report.note(Problem::Time, "", || doubt);
         }

@@ -79,13 +79,13 @@ impl Wait<'_> {
         }
 
         let plans = Plans::of(session.unsynced_node()?);
-        let attendant = plans.attend();
+        let watcher = plans.watch();
         let line = session.status_line();
         let text = self.text(session.source_database().is_some());
         let mut progress = None;
         let mut is_listening = self.takes_enter(Duration::ZERO);
         let result = line.during(work, |waited| {
-            if attendant.take_news() {
+            if watcher.take_news() {
                 progress = self.progress(plans);
             }
             match progress {
@@ -95,7 +95,7 @@ impl Wait<'_> {
             }
 
             if is_listening && take_enter(Duration::ZERO) {
-                attendant.give_up();
+                watcher.give_up();
             }
             if !is_listening && self.takes_enter(waited) {
                 // A second key press at the question must not keep the ballot on this machine.
@@ -104,7 +104,7 @@ impl Wait<'_> {
         });
         Ok(Waited {
             result,
-            was_ended: attendant.has_given_up(),
+            was_ended: watcher.has_given_up(),
         })
     }
 }

@@ -1,5 +1,7 @@
 //! Refuses to propose or approve a key whose invitation this installation has cancelled.
 
+use std::path::Path;
+
 use super::Plans;
 use crate::node::Node;
 use crate::store::invitations::cancelled_keys;
@@ -11,13 +13,7 @@ use althing::{Action, Command, Decision, State};
 impl Plans<'_> {
     /// Refuses an action that admits a key whose invitation was cancelled.
     pub fn check_invitation(self, state: &State, action: &Action) -> Result<(), Hazard> {
-        if let Some(key) = offered_key(action)
-            && !state.members.knows_key(key)
-            && cancelled_keys(self.node.dir()).contains(&key.fingerprint())
-        {
-            return Err(Hazard::cancelled_invitation());
-        }
-        Ok(())
+        check_invitation(self.node.dir(), state, action)
     }
 }
 
@@ -30,7 +26,7 @@ impl Node {
     ) -> Result<(), Hazard> {
         for step in &plan.steps {
             if step.vote.is_none() || step.decision() == Some(Decision::Approve) {
-                Plans::of(self).check_invitation(state, &step.action)?;
+                check_invitation(self.dir(), state, &step.action)?;
             }
         }
         Ok(())
@@ -51,8 +47,19 @@ impl Node {
             _ => None,
         };
         match proposal {
-            Some(proposal) => Plans::of(self).check_invitation(state, &proposal.action),
+            Some(proposal) => check_invitation(self.dir(), state, &proposal.action),
             None => Ok(()),
         }
     }
+}
+
+/// Refuses an action that admits a key whose invitation was cancelled.
+pub(super) fn check_invitation(dir: &Path, state: &State, action: &Action) -> Result<(), Hazard> {
+    if let Some(key) = offered_key(action)
+        && !state.members.knows_key(key)
+        && cancelled_keys(dir).contains(&key.fingerprint())
+    {
+        return Err(Hazard::cancelled_invitation());
+    }
+    Ok(())
 }

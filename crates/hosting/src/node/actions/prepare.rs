@@ -3,7 +3,7 @@
 use std::slice;
 
 use super::Plans;
-use crate::node::{ClusterRole, Node, NodeError};
+use crate::node::{Node, NodeError};
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
 use crate::protocol::stops::{KnownStops, unsigned_twins};
@@ -48,7 +48,7 @@ impl Node {
         }
 
         for step in plan.steps.iter().filter(|step| step.consequences.is_some()) {
-            let risk = ClusterRole::of(self).cluster_risk(planner.signed(), &step.action);
+            let risk = self.cluster_risk(planner.signed(), &step.action);
             plan.cautions.extend(risk.map(Caution::Cluster));
         }
         Ok(plan)
@@ -71,7 +71,7 @@ impl Plans<'_> {
     /// Fetches the latest entries, and fails if the host, the database or a quorum of the cluster can't be reached.
     pub fn catch_up(self) -> Result<(), NodeError> {
         self.node.sync()?;
-        if let Some(status) = ClusterRole::of(self.node).cluster_status().transpose()?
+        if let Some(status) = self.node.cluster_status().transpose()?
             && !status.quorum.has_quorum()
         {
             let reason = Reason::Guarded {

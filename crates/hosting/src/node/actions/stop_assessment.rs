@@ -1,10 +1,10 @@
 //! Works out how far a member's stop has come. It says "stopped" only of a subject that this installation denies.
 
-use super::stop_doubt::Doubt;
+use super::stop_uncertainty::StopUncertainty;
 use super::stop_wording::{Headline, Warning};
 use super::{Committed, StopOutcome, StopSummary};
 use crate::node::report::{NodeReport, remaining_grants};
-use crate::node::{Node, NodeError, Replication};
+use crate::node::{Node, NodeError};
 use crate::protocol::delivery::{Selection, StopDelivery};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{Authorizer, NextChange, Standing};
@@ -258,9 +258,9 @@ impl Node {
 
         let doubt = local
             .is_denied
-            .then(|| self.doubt_about(local.stops, plan.at, authorizer))
+            .then(|| self.uncertainty_of(local.stops, plan.at, authorizer))
             .flatten();
-        let is_unknown = doubt == Some(Doubt::Unknown);
+        let is_unknown = doubt == Some(StopUncertainty::Unknown);
         let awaits_ledger = unrecorded.iter().any(|stop| stop.awaits_ledger);
         // Such a stop is not delivered, which makes the caller repeat it anyway.
         let may_be_stranded = delivery == StopDelivery::Stranded && awaits_ledger;
@@ -273,10 +273,10 @@ impl Node {
         };
 
         let mut warnings = Vec::from_iter(committed.also_signed.iter().map(Warning::AlsoSigned));
-        if delivery != StopDelivery::Recorded && Replication::of(self).doubts_clock() {
+        if delivery != StopDelivery::Recorded && self.doubts_clock() {
             warnings.push(Warning::ClockInDoubt);
         }
-        if doubt == Some(Doubt::OnlyPeers) {
+        if doubt == Some(StopUncertainty::OnlyPeers) {
             warnings.push(Warning::OnlyPeers);
         }
         warnings.extend(local.warnings);

@@ -6,7 +6,7 @@ use super::{Committed, Plans};
 use crate::error::CopyError;
 use crate::history;
 use crate::local_error::LocalError;
-use crate::node::{Node, NodeError, Replication};
+use crate::node::{Node, NodeError};
 use crate::protocol::delivery::{Selection, StopDelivery, UnrecordedStop};
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{is_recorded, proposal_of};
@@ -63,7 +63,7 @@ impl Plans<'_> {
         Ok(())
     }
 
-    /// Has the ledger record the stops that were sent before an [attendant](Self::attend) was asked about the offers.
+    /// Has the ledger record the stops that were sent before a [watcher](Self::watch) was asked about the offers.
     pub fn record_stops(self, key: &mut JournaledKey) {
         // The stop's summary says how far the ballots have got.
         let mut committed = Committed::default();
@@ -167,7 +167,7 @@ impl Node {
     ) {
         let is_repeat = committed.statements.is_empty();
         // An offer may stop the subject, so its question does not wait for the ledger.
-        let will_ask = self.attendant().is_some() && {
+        let will_ask = self.watcher().is_some() && {
             let offers = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
             offers.is_ok_and(|offers| !offers.is_empty())
         };
@@ -268,7 +268,7 @@ impl Node {
             NodeError::Copy(CopyError::Kept(cause)) => cause.to_string(),
             other => other.to_string(),
         };
-        let doubts_clock = Replication::of(self).doubts_clock();
+        let doubts_clock = self.doubts_clock();
         LocalError::StopNotInDatabase {
             cause,
             doubts_clock,

@@ -13,7 +13,7 @@ use uuid::Uuid;
 
 use super::identity::id_from;
 use super::returning::ids_from;
-use super::{ConfirmationProgress, Signer};
+use super::{ConfirmationProgress, ConfirmationSigner};
 use crate::node::{EnforcementPoints, Node, NodeError, Replication};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use althing::authorization::Role;
@@ -105,7 +105,7 @@ impl Node {
         let Some(member) = self.own_member(state) else {
             return Ok(());
         };
-        let mut signer = Signer {
+        let mut signer = ConfirmationSigner {
             node: self,
             state,
             member,

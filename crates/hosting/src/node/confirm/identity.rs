@@ -9,7 +9,7 @@ use std::time::UNIX_EPOCH;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::{ConfirmationProgress, Signer};
+use super::{ConfirmationProgress, ConfirmationSigner};
 use althing::Digest;
 use althing::authorization::Authorizer;
 use althing::internal::side_files::{CONFIRMING, CONFIRMING_LOCK};
@@ -89,7 +89,7 @@ pub fn set_original(dir: &Path, original: Original) -> io::Result<Option<Uuid>> 
         .map(|identity| identity.id))
 }
 
-impl Signer<'_> {
+impl ConfirmationSigner<'_> {
     /// Retires the original installation if the operator declared it gone at the restore, when nothing could be signed
     /// yet.
     pub(super) fn succeed_original(

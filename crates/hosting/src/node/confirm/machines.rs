@@ -9,7 +9,7 @@ use uuid::Uuid;
 
 use super::database::is_database_id;
 use super::identity::id_from;
-use super::{ConfirmationProgress, Signer};
+use super::{ConfirmationProgress, ConfirmationSigner};
 use crate::node::{EnforcementPoints, Node, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, Point, ReplicaReport, SILENT_REPLICA, Stop};
 use crate::protocol::role::Reason;
@@ -226,7 +226,7 @@ fn describe(replica: &mut ListedReplica, client: Option<&ReplicaId>, leases: &[L
     }
 }
 
-impl Signer<'_> {
+impl ConfirmationSigner<'_> {
     /// Finishes another installation's reports in its name, and ends its enrolment.
     pub(super) fn retire(
         &mut self,

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use uuid::Uuid;
 
-use crate::node::{EnforcementPoints, Node, Replication};
+use crate::node::{EnforcementPoints, Node};
 use crate::protocol::leases::PythonClients;
 use crate::store::leases;
 use althing::authorization::PinnedHeads;
@@ -62,7 +62,7 @@ impl Node {
         PythonClients {
             yes_at: leases::python_yes_at(dir),
             server_started_at: leases::server_started_at(dir),
-            is_server_down: Replication::of(self).unserved_address(state).is_some(),
+            is_server_down: self.unserved_address(state).is_some(),
             unsent: unsent.map(|lease| lease.subject).collect(),
         }
     }

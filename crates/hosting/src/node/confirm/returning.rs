@@ -8,7 +8,7 @@ use std::iter::successors;
 use uuid::Uuid;
 
 use super::identity::id_from;
-use super::{ConfirmationProgress, Signer};
+use super::{ConfirmationProgress, ConfirmationSigner};
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::ENROLMENTS;
 use althing::internal::confirmation::MAX_INSTALLATIONS;
@@ -19,7 +19,7 @@ pub(super) fn ids_from(first: Uuid) -> impl Iterator<Item = Uuid> {
     successors(Some(first), |id| Some(id_from(&format!("after {id}")))).take(MAX_INSTALLATIONS + 1)
 }
 
-impl Signer<'_> {
+impl ConfirmationSigner<'_> {
     /// This installation's id or, if that is retired, the one to return under.
     pub(super) fn unretired_id(&self) -> Uuid {
         let enrolments = self.ever_signed(ENROLMENTS);

@@ -19,7 +19,7 @@ use althing::records::{EventKind, RecordEvent};
 use althing::{Digest, NodeId, ProposalId, State, Timestamp};
 
 /// Signs one member's confirmations during one round.
-pub(super) struct Signer<'a> {
+pub(super) struct ConfirmationSigner<'a> {
     pub(super) node: &'a Node,
     pub(super) state: &'a State,
     pub(super) member: NodeId,
@@ -27,7 +27,7 @@ pub(super) struct Signer<'a> {
     pub(super) store: ConfirmationStore,
 }
 
-impl Signer<'_> {
+impl ConfirmationSigner<'_> {
     /// The member's latest valid statements on a stop, by installation.
     pub(super) fn statements(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
         let names = self.store.names_by(self.member, stop);
@@ -273,14 +273,14 @@ impl Node {
         &'a self,
         state: &'a State,
         progress: &ConfirmationProgress,
-    ) -> Option<Signer<'a>> {
+    ) -> Option<ConfirmationSigner<'a>> {
         if self.is_on_database() || self.role() == Role::Copy {
             return None;
         }
         if self.local().has(Fault::Restored) || self.local().has(Fault::Moved) {
             return None;
         }
-        Some(Signer {
+        Some(ConfirmationSigner {
             node: self,
             state,
             member: self.own_member(state)?,

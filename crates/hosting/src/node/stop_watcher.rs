@@ -7,12 +7,12 @@ use super::{Node, Plans};
 
 /// The person who watches a node send a stop. The node knows of it until it is dropped.
 #[derive(Debug, Default)]
-pub struct Attendant {
+pub struct StopWatcher {
     has_given_up: AtomicBool,
     has_news: AtomicBool,
 }
 
-impl Attendant {
+impl StopWatcher {
     /// Ends the node's waits for servers, now and until this value is dropped.
     pub fn give_up(&self) {
         self.has_given_up.store(true, SeqCst);
@@ -34,25 +34,25 @@ impl Plans<'_> {
     /// Tells the node that a person is waiting. If a stop then has offers for that person, it returns before its ballots
     /// are in the ledger, so call [`record_stops`](Self::record_stops) after asking.
     #[must_use]
-    pub fn attend(self) -> Arc<Attendant> {
-        let attendant = Arc::default();
-        *self.node.attendant.lock() = Arc::downgrade(&attendant);
-        attendant
+    pub fn watch(self) -> Arc<StopWatcher> {
+        let watcher = Arc::default();
+        *self.node.watcher.lock() = Arc::downgrade(&watcher);
+        watcher
     }
 }
 
 impl Node {
-    pub(super) fn attendant(&self) -> Option<Arc<Attendant>> {
-        self.attendant.lock().upgrade()
+    pub(super) fn watcher(&self) -> Option<Arc<StopWatcher>> {
+        self.watcher.lock().upgrade()
     }
 
-    pub(super) fn tell_attendant(&self) {
-        if let Some(attendant) = self.attendant() {
-            attendant.has_news.store(true, SeqCst);
+    pub(super) fn notify_watcher(&self) {
+        if let Some(watcher) = self.watcher() {
+            watcher.has_news.store(true, SeqCst);
         }
     }
 
     pub(super) fn has_given_up(&self) -> bool {
-        self.attendant().is_some_and(|it| it.has_given_up())
+        self.watcher().is_some_and(|it| it.has_given_up())
     }
 }

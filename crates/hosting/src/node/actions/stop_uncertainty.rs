@@ -7,7 +7,7 @@ use althing::{NodeId, Timestamp};
 
 /// Why a stop that denies here may no longer hold for the group.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(super) enum StopUncertainty {
     /// It is pending at a server where members meet, which may be just as cut off. That is still a success, because members who
     /// can meet without the host must be told that their stop has passed.
     OnlyPeers,
@@ -16,12 +16,12 @@ pub(super) enum Doubt {
 
 impl Node {
     /// There is no doubt about a stop that has passed since the member asked for it.
-    pub(super) fn doubt_about(
+    pub(super) fn uncertainty_of(
         &self,
         stops: &[StopProgress],
         asked_at: Timestamp,
         authorizer: &Authorizer,
-    ) -> Option<Doubt> {
+    ) -> Option<StopUncertainty> {
         let is_new = |stop: &StopProgress| stop.decided_at.is_some_and(|at| at >= asked_at);
         if stops.iter().any(is_new) || self.has_caught_up(authorizer) {
             return None;
@@ -30,9 +30,9 @@ impl Node {
         let is_pending = stops.iter().any(|stop| stop.state != StopState::Recorded);
         let own = self.own_member(&authorizer.view().state);
         if is_pending && self.has_met_other_than(own) && !self.lacks_reported_entries() {
-            return Some(Doubt::OnlyPeers);
+            return Some(StopUncertainty::OnlyPeers);
         }
-        Some(Doubt::Unknown)
+        Some(StopUncertainty::Unknown)
     }
 
     /// Returns whether a server has answered that another member runs or has reached, even if it is the member's own.
