@@ -196,6 +196,55 @@ fn assert_no_cycle(mut imports: BTreeMap<String, BTreeSet<String>>) {
     );
 }
 
+/// The folders of a node's parts, in the order of the table in its documentation.
+fn parts_of_a_node() -> Vec<&'static str> {
+    let rows = include_str!("../../crates/hosting/src/node.rs").lines();
+    let names = rows.filter_map(|row| row.strip_prefix("//! | [`")?.split('`').next());
+    names.collect()
+}
+
+#[test]
+fn a_part_of_a_node_uses_only_those_above_it() {
+    let parts = parts_of_a_node();
+    assert_eq!(parts.len(), 8);
+    for (place, line) in code_below("crates/hosting/src/node") {
+        let is_own = |part: &&str| {
+            place.contains(&format!("/node/{part}/")) || place.contains(&format!("/node/{part}.rs"))
+        };
+        let Some(own) = parts.iter().position(is_own) else {
+            continue;
+        };
+        for lower in &parts[own + 1..] {
+            let is_named = line.contains(&format!("node::{lower}::"))
+                || line.contains(&format!("super::{lower}::"));
+            assert!(!is_named, "{place}: {} must not use {lower}", parts[own]);
+        }
+    }
+}
+
+#[test]
+fn no_part_of_a_node_can_reach_the_whole() {
+    let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("crates/hosting/src/node");
+    for part in parts_of_a_node() {
+        let definition = fs::read_to_string(root.join(format!("{part}.rs"))).unwrap();
+        let (_, rest) = definition.split_once("\npub(crate) struct ").unwrap();
+        let (name, _) = rest.split_once(' ').unwrap();
+        let mut texts = vec![definition.clone()];
+        let files = sources(&root.join(part)).into_iter();
+        texts.extend(files.map(|file| fs::read_to_string(file).unwrap()));
+
+        for start in [format!("struct {name} {{\n"), format!("\nimpl {name} {{\n")] {
+            for after in texts.iter().flat_map(|text| text.split(&start).skip(1)) {
+                let block = after.split("\n}\n").next().unwrap();
+                for line in block.lines().filter(|line| !line.contains("//")) {
+                    let mut words = line.split(|c: char| !c.is_alphanumeric());
+                    assert!(!words.any(|word| word == "Node"), "{name}: {line}");
+                }
+            }
+        }
+    }
+}
+
 const PROTOCOL: &str = "crates/hosting/src/protocol";
 
 #[test]
@@ -267,7 +316,8 @@ fn a_host_has_one_way_into_its_ledger() {
         // Without statements, the call only wakes the writer for the deadlines.
         calls.iter().any(|call| line.contains(call)) && !line.contains("(Vec::new(), ")
     });
-    let is_the_one = matches!(&ways[..], [(place, _)] if place.contains("node/record.rs"));
+    let is_the_one =
+        matches!(&ways[..], [(place, _)] if place.contains("node/host_writer/record.rs"));
     assert!(is_the_one, "{ways:#?}");
 }
 
@@ -355,7 +405,7 @@ fn a_node_has_no_hidden_methods() {
                 block.contains("#[doc(hidden)]") || text[..start].ends_with("#[doc(hidden)]");
             assert!(
                 !is_hidden,
-                "{}: document it, or move it to node/parts.rs",
+                "{}: document it, or move it to node/facades.rs",
                 file.display()
             );
             blocks += 1;

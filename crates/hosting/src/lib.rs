@@ -14,7 +14,6 @@
     reason = "it is about files and connections"
 )]
 
-mod basics;
 mod candidacy;
 mod changes;
 mod discarded;
@@ -70,7 +69,7 @@ pub use transport::http::HttpHost;
 pub mod internal {
     pub use crate::changes::Changes;
     pub use crate::driver::worker::BackgroundWorker;
-    pub use crate::node::cosigning::CheckpointKeeper;
+    pub use crate::node::CheckpointKeeper;
     pub use crate::node::{
         AbandonedDatabase, AnchorOccasion, AnchorProgress, EarlierAttempt, HostAbsence, KeptStop,
         NextAnchor, PythonHoldup, StopSummary, StopWatcher,

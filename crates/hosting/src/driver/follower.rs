@@ -59,8 +59,8 @@ impl Node {
     ) -> Result<Follower, NodeError> {
         // Without these, the first answers would miss what was revoked while the program was down. The follower's first
         // round meets any failure again, and reports it.
-        let _ = self.read_database();
-        let _ = self.sync_with(SyncOptions::BRIEF);
+        let _ = self.directory.read_database();
+        let _ = self.syncer.sync_with(SyncOptions::BRIEF);
         self.start_following(warn)
     }
 
@@ -70,7 +70,7 @@ impl Node {
         warn: impl Fn(&str) + Send + 'static,
     ) -> Result<Follower, NodeError> {
         let mut threads = Threads::default();
-        if !self.is_offline() {
+        if !self.directory.is_offline() {
             self.ledger().follow_database()?;
             let node = Arc::clone(self);
             threads.spawn_lasting("follower", move |signal| run(&node, signal, &warn))?;
@@ -80,14 +80,14 @@ impl Node {
         Ok(Follower {
             threads,
             node: Arc::clone(self),
-            _registration: (!self.is_offline()).then(|| self.register_follower()),
+            _registration: (!self.directory.is_offline()).then(|| self.sender.register_follower()),
         })
     }
 }
 
 fn run(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
     let _receiving = Receiving::begin();
-    match node.breaker() {
+    match node.directory.breaker() {
         Some(breaker) => breaker.while_following(|| keep_up(node, signal, warn)),
         None => keep_up(node, signal, warn),
     }
@@ -97,7 +97,7 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
     let mut reported = Vec::new();
     loop {
         let started = Instant::now();
-        let outcome = interruptibly(node, signal, |_| node.step_with_host());
+        let outcome = interruptibly(node, signal, |_| node.syncer.step_with_host());
         if signal.is_stopped() {
             break;
         }
@@ -110,14 +110,14 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
             warn(problem);
         }
         reported = problems;
-        if let Some(closing) = node.close_former_database() {
+        if let Some(closing) = node.syncer.close_former_database() {
             warn(&closing);
         }
 
         let interval = if node.is_host() {
             HEARTBEAT
         } else {
-            node.heartbeat()
+            node.writer.heartbeat()
         };
         let mut pause = match &outcome {
             Ok(_) | Err(NodeError::Copy(CopyError::Host(HostError::Unreachable { .. }))) => {
@@ -128,15 +128,15 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
         };
 
         if outcome.is_ok() {
-            node.reassure_host();
-            let (members, stops) = node.members_and_stops();
+            node.syncer.reassure_host();
+            let (members, stops) = node.syncer.members_and_stops();
             let started = Instant::now();
             let has_news = interruptibly(node, signal, |host| {
-                host.is_some_and(|host| node.await_entries(&host, interval))
+                host.is_some_and(|host| node.syncer.await_entries(&host, interval))
             });
             pause = if !has_news {
                 pause.saturating_sub(started.elapsed())
-            } else if node.members_and_stops() == (members, stops) {
+            } else if node.syncer.members_and_stops() == (members, stops) {
                 Duration::ZERO
             } else {
                 head_start(members)
@@ -148,7 +148,7 @@ fn keep_up(node: &Node, signal: &StopSignal, warn: &dyn Fn(&str)) {
         }
     }
     // The signal may have shut the connection down, and the node's owner may go on using the node.
-    node.disconnect();
+    node.syncer.disconnect();
 }
 
 /// Runs `work` with the connection to the followed server, if there is one. The signal shuts that connection down.
@@ -157,7 +157,7 @@ fn interruptibly<T>(
     signal: &StopSignal,
     work: impl FnOnce(Option<Connection>) -> T,
 ) -> T {
-    let host = node.connection();
+    let host = node.syncer.connection();
     let same = host.clone();
     let interrupt = move || same.iter().for_each(|host| host.shut_down());
     signal.interrupting(interrupt, || work(host))
@@ -165,7 +165,7 @@ fn interruptibly<T>(
 
 fn problems(node: &Node, outcome: &Result<Option<NodeError>, NodeError>) -> Vec<String> {
     // Every other problem would follow from this one.
-    if let Err(error) = node.check_cache() {
+    if let Err(error) = node.syncer.check_cache() {
         return vec![with_hint(&error)];
     }
 
@@ -184,10 +184,13 @@ fn problems(node: &Node, outcome: &Result<Option<NodeError>, NodeError>) -> Vec<
             .err()
             .map(|error| format!("the ledger's head can't be pinned: {error}")),
     );
-    if let Some(heads) = &node.pinned_heads {
+    if let Some(heads) = &node.directory.pinned_heads {
         problems.extend(heads.take_warnings());
     }
-    if let (Some(view), Ok(dropped)) = (node.ledger().last_view(), dropped_statements(node.dir())) {
+    if let (Some(view), Ok(dropped)) = (
+        node.ledger().last_view(),
+        dropped_statements(node.directory.dir()),
+    ) {
         problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
     }
     // A node keeps no voting key, so it can't sign the twin by itself.
@@ -212,7 +215,7 @@ fn with_hint(error: &NodeError) -> String {
 impl fmt::Debug for Follower {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Follower")
-            .field("dir", &self.node.dir())
+            .field("dir", &self.node.directory.dir())
             .finish_non_exhaustive()
     }
 }

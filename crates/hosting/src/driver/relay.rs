@@ -59,7 +59,7 @@ impl DirectoryStamp {
         let files = [PENDING_STOPS, PEERS, HOST];
         Self {
             head: node.ledger().view().ok().map(|view| view.head),
-            files: files.map(|file| time::stamp(&file.path(node.dir()))),
+            files: files.map(|file| time::stamp(&file.path(node.directory.dir()))),
             unsaved_changes: queue::unsaved_changes(),
         }
     }
@@ -85,7 +85,7 @@ struct Relay {
 /// Runs until the signal comes.
 pub(super) fn run(node: Arc<Node>, signal: &StopSignal) {
     let _receiving = Receiving::begin();
-    node.begin_relaying();
+    node.peers.begin_relaying();
     let (events, received) = channel();
     let wake = events.clone();
     let mut relay = Relay {
@@ -124,13 +124,13 @@ impl Relay {
             self.claim_directory();
         }
         let node = &self.node;
-        let has_duty = node.instance().is_some() || self.lock.is_some();
-        if !has_duty && (node.is_alone() || node.is_polled()) {
+        let has_duty = node.directory.instance().is_some() || self.lock.is_some();
+        if !has_duty && (node.peers.is_alone() || node.peers.is_polled()) {
             return HEARTBEAT;
         }
 
         let stamp = Some(DirectoryStamp::of(node));
-        let confirmations = time::stamp(&CONFIRMATIONS.path(node.dir()));
+        let confirmations = time::stamp(&CONFIRMATIONS.path(node.directory.dir()));
         // The stops decide which confirmations are compared.
         if stamp != self.seen || confirmations != self.seen_confirmations {
             self.seen_confirmations = confirmations;
@@ -145,8 +145,8 @@ impl Relay {
 
         // A failed exchange can show that the followed server is not the host's.
         if stamp != self.seen || is_heartbeat && self.links.has_gaps() {
-            node.announce();
-            if let Some(summary) = node.refresh_stop_news() {
+            node.peers.announce();
+            if let Some(summary) = node.peers.refresh_stop_news() {
                 self.report_local(summary);
                 self.seen = stamp;
             }
@@ -157,11 +157,11 @@ impl Relay {
             self.carry_out(effect);
         }
         // The replies to one round of probes arrive together, and share a write.
-        if self.node.has_unstored_contacts()
+        if self.node.writer.has_unstored_contacts()
             && now >= *self.store_contacts_at.get_or_insert(now + TICK / 2)
         {
             self.store_contacts_at = None;
-            self.node.store_contacts();
+            self.node.writer.store_contacts();
         }
 
         let timeout = self.links.next_timeout(now);
@@ -169,20 +169,21 @@ impl Relay {
     }
 
     fn report_local(&mut self, summary: Summary) {
-        let (members, stops) = self.node.members_and_stops();
+        let (members, stops) = self.node.syncer.members_and_stops();
         self.links
             .handle(Input::Ledger { members, stops }, self.started.elapsed());
-        let peers = self.node.peer_list(true);
-        let heartbeat = (self.node.is_host() && !peers.is_empty()).then(|| self.node.heartbeat());
+        let peers = self.node.peers.peer_list(true);
+        let heartbeat =
+            (self.node.is_host() && !peers.is_empty()).then(|| self.node.writer.heartbeat());
         self.links
             .handle(Input::Heartbeat(heartbeat), self.started.elapsed());
         // An address may have been announced or withdrawn.
-        self.node.store_contacts();
+        self.node.writer.store_contacts();
 
         let local = Input::Local {
             summary,
             peers,
-            is_announced: self.node.is_announced(),
+            is_announced: self.node.directory.is_announced(),
         };
         self.links.handle(local, self.started.elapsed());
     }
@@ -190,8 +191,8 @@ impl Relay {
     /// Takes the poller's lock if it is free, and keeps it fresh. Commands skip the peers while the lock is fresh, so
     /// it is touched only while a peer answers, and only while all the peers' stops are stored.
     fn claim_directory(&mut self) {
-        let dir = self.node.dir();
-        if self.node.is_alone() {
+        let dir = self.node.directory.dir();
+        if self.node.peers.is_alone() {
             return;
         }
         if self.lock.is_none() {
@@ -202,7 +203,7 @@ impl Relay {
             return;
         }
 
-        self.node.note_success();
+        self.node.peers.note_success();
         if let Some(lock) = &self.lock
             && !queue::has_unsaved(dir)
         {
@@ -264,7 +265,7 @@ impl Relay {
                 return;
             }
             Effect::PublishConfirmations => {
-                if let Some(summary) = self.node.refresh_news() {
+                if let Some(summary) = self.node.peers.refresh_news() {
                     self.report_local(summary);
                 }
                 return;
@@ -308,10 +309,10 @@ impl Relay {
         if urgency == Urgency::First {
             last = None;
         }
-        let connection = match self.node.connect_to_peer(&peer, TIMEOUT) {
+        let connection = match self.node.peers.connect_to_peer(&peer, TIMEOUT) {
             Ok(connection) => connection,
             Err(error) => {
-                self.node.note_unreachable(&peer, &error);
+                self.node.peers.note_unreachable(&peer, &error);
                 return None;
             }
         };
@@ -321,7 +322,7 @@ impl Relay {
                 Urgency::Soon | Urgency::Background => ExchangeMode::Full,
                 Urgency::First | Urgency::UseLists => ExchangeMode::WithUseLists,
             };
-            let reply = node.exchange_with(&peer, connection, last, &[], mode);
+            let reply = node.peers.exchange_with(&peer, connection, last, &[], mode);
             Some(RelayEvent::Exchanged(
                 peer,
                 reply.map(Box::new).map_err(pause_after),
@@ -331,20 +332,20 @@ impl Relay {
 
     fn poll(&mut self, peer: Peer, ticket: Digest, mut seen: Summary) -> Option<()> {
         let member = self.member()?;
-        let connection = self.node.connect_to_peer(&peer, TIMEOUT).ok()?;
+        let connection = self.node.peers.connect_to_peer(&peer, TIMEOUT).ok()?;
         self.polls.insert(peer.clone(), Arc::clone(&connection));
         let events = self.events.clone();
         let token = self.last_messages.get(&peer).and_then(|it| it.poll_token);
         self.request(connection, move |node, connection, signal| {
             while let Ok(reply) = connection.poll(member, ticket, token, seen.tag()) {
                 // Before the summary is reported, so that an exchange follows only for what the reply left out.
-                node.receive_poll(peer.member, &reply);
+                node.peers.receive_poll(peer.member, &reply);
                 let summary = reply.summary;
                 let polled = RelayEvent::Input(Input::Polled(peer.clone(), summary));
                 events.send(polled).ok()?;
                 // A replica with an address sends no probes. The host does, because its limits can be seconds.
                 if !node.is_host() {
-                    node.note_contact(peer.member, summary.term);
+                    node.writer.note_contact(peer.member, summary.term);
                 }
                 // A server that is shutting down answers at once.
                 let pause = if summary == seen { TICK } else { BETWEEN_POLLS };
@@ -357,14 +358,14 @@ impl Relay {
 
     fn probe(&mut self, peer: Peer, ticket: Digest, before: Summary) -> Option<()> {
         let member = self.member()?;
-        let connection = self.node.connect_to_peer(&peer, SHORT_TIMEOUT).ok()?;
+        let connection = self.node.peers.connect_to_peer(&peer, SHORT_TIMEOUT).ok()?;
         self.request(connection, move |node, connection, _| {
             // No summary has this tag, so the peer answers at once.
             let found = connection
                 .poll(member, ticket, None, Digest::of(b""))
                 .ok()?
                 .summary;
-            node.note_contact(peer.member, found.term);
+            node.writer.note_contact(peer.member, found.term);
             Some(RelayEvent::Input(Input::Probed {
                 peer,
                 before,
@@ -374,10 +375,12 @@ impl Relay {
     }
 
     fn fetch_feed(&mut self, seen: Option<Digest>) -> Option<()> {
-        let (url, connection) = self.node.upstream(SHORT_TIMEOUT)?;
+        let (url, connection) = self.node.peers.upstream(SHORT_TIMEOUT)?;
         self.request(connection, move |node, connection, _| {
-            let feed = connection.stops(seen, node.now()).map_err(NodeError::from);
-            let tag = feed.and_then(|feed| node.receive_feed(&url, feed, ExchangeMode::Full));
+            let feed = connection
+                .stops(seen, node.directory.now())
+                .map_err(NodeError::from);
+            let tag = feed.and_then(|feed| node.peers.receive_feed(&url, feed, ExchangeMode::Full));
             Some(RelayEvent::Input(Input::FeedFetched(
                 tag.map_err(pause_after),
             )))

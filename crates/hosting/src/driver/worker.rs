@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 use uuid::Uuid;
 
 use super::follower::Follower;
-use crate::node::cosigning::CheckpointKeeper;
+use crate::node::CheckpointKeeper;
 use crate::node::{EnforcementPoints, NextRound, Node, NodeError, SyncOptions};
 use crate::protocol::reliance::{Fitness, pause_before_attempt};
 use crate::protocol::timers::head_start;
@@ -79,7 +79,9 @@ impl Attempts {
         let node = Arc::clone(node);
         let mut syncing = Threads::default();
         // The outcome shows in the node's fitness and health. If no thread can be started, the next tick tries again.
-        let started = syncing.spawn("sync", move |_| drop(node.sync_with(SyncOptions::BRIEF)));
+        let started = syncing.spawn("sync", move |_| {
+            drop(node.syncer.sync_with(SyncOptions::BRIEF))
+        });
         if started.is_ok() {
             self.due = None;
             self.syncing = Some(syncing);
@@ -120,7 +122,7 @@ impl BackgroundWorker {
             attempts: Attempts::default(),
         };
         // A wrapper has just synced, which counts as its first attempt.
-        if Claim::holder(node.dir()).is_some_and(|holder| holder < node.fitness()) {
+        if Claim::holder(node.directory.dir()).is_some_and(|holder| holder < node.peers.fitness()) {
             worker.take_claim();
         }
         worker.tick();
@@ -131,8 +133,8 @@ impl BackgroundWorker {
     /// this process is working or trying to.
     pub fn tick(&mut self) -> bool {
         // A server always follows, and the cache of a database is only as fresh as each process knows it to be.
-        let is_server = self.node.instance().is_some();
-        let is_needed = self.claim() || is_server || self.node.is_cache();
+        let is_server = self.node.directory.instance().is_some();
+        let is_needed = self.claim() || is_server || self.node.directory.is_cache();
 
         self.ending
             .retain(|work| !work.threads().all(Threads::have_ended));
@@ -170,12 +172,12 @@ impl BackgroundWorker {
     fn claim(&mut self) -> bool {
         self.claim.take_if(|claim| !claim.is_held());
         if let Some(claim) = &self.claim {
-            claim.renew(self.node.fitness());
+            claim.renew(self.node.peers.fitness());
             self.attempts.reset();
             return true;
         }
 
-        let Some(holder) = Claim::holder(self.node.dir()) else {
+        let Some(holder) = Claim::holder(self.node.directory.dir()) else {
             return self.take_claim();
         };
         if self.can_rely_on(holder) {
@@ -185,7 +187,7 @@ impl BackgroundWorker {
 
         // A process that is working anyway already knows whether it reaches the group.
         let has_tried = self.work.is_some() || self.attempts.advance(&self.node);
-        if has_tried && self.node.fitness() > holder {
+        if has_tried && self.node.peers.fitness() > holder {
             return self.take_claim();
         }
         false
@@ -194,12 +196,12 @@ impl BackgroundWorker {
     /// Returns whether this process could do no better than the holder of the claim.
     fn can_rely_on(&self, holder: Fitness) -> bool {
         // The first test spares an idle wrapper the search for its keys.
-        holder == Fitness::BEST || holder >= self.node.fitness().after_success()
+        holder == Fitness::BEST || holder >= self.node.peers.fitness().after_success()
     }
 
     /// Returns false only if another process was quicker. Where no claim can be stored, every process works.
     fn take_claim(&mut self) -> bool {
-        match Claim::take(self.node.dir(), self.node.fitness()) {
+        match Claim::take(self.node.directory.dir(), self.node.peers.fitness()) {
             Ok(claim) => {
                 self.claim = Some(claim);
                 true
@@ -216,8 +218,8 @@ impl BackgroundWorker {
         self.hand_over();
         self.claim = None;
 
-        let holder = Claim::holder(self.node.dir());
-        if !was_working && holder.is_some_and(|holder| holder >= self.node.fitness()) {
+        let holder = Claim::holder(self.node.directory.dir());
+        if !was_working && holder.is_some_and(|holder| holder >= self.node.peers.fitness()) {
             return;
         }
 
@@ -229,7 +231,7 @@ impl BackgroundWorker {
             .is_ok_and(|now| !now.pending().is_empty())
         {
             // The confirmation does not depend on it.
-            let _ = self.node.sync_with(SyncOptions::BRIEF);
+            let _ = self.node.syncer.sync_with(SyncOptions::BRIEF);
         }
         let confirmed = EnforcementPoints::of(&self.node).confirm();
         confirmed.err().iter().for_each(&*self.warn);
@@ -265,15 +267,15 @@ impl Rounds {
     fn step(&mut self, node: &Node, now: Instant, warn: &Warn) {
         let has_confirmations = self.have_own_confirmations_changed(node);
         let has_records = self.have_records_grown(node, now);
-        let files = [LEASES, PENDING_STOPS].map(|file| stamp(&file.path(node.dir())));
+        let files = [LEASES, PENDING_STOPS].map(|file| stamp(&file.path(node.directory.dir())));
         let current = Some((node.ledger().last_view().map(|view| view.head), files));
         if current == self.seen && now < self.due && !has_confirmations && !has_records {
             return;
         }
 
         // On a disk that is already full, the next round tries again.
-        let _ = Installation::at(node.dir()).reserve_inodes();
-        let round = node.confirmation_round(Duration::ZERO);
+        let _ = Installation::at(node.directory.dir()).reserve_inodes();
+        let round = node.confirmer.confirmation_round(Duration::ZERO);
         let pause = match &round {
             Ok(None) => TICK,
             Ok(Some(NextRound::Idle | NextRound::OnRecords)) => IDLE,
@@ -291,11 +293,11 @@ impl Rounds {
     }
 
     fn have_own_confirmations_changed(&mut self, node: &Node) -> bool {
-        let current = stamp(&CONFIRMATIONS.path(node.dir()));
+        let current = stamp(&CONFIRMATIONS.path(node.directory.dir()));
         if std::mem::replace(&mut self.seen_confirmations, current) == current {
             return false;
         }
-        let listed = node.own_confirmations();
+        let listed = node.confirmations.own_confirmations();
         std::mem::replace(&mut self.own_confirmations, listed) != self.own_confirmations
     }
 
@@ -304,25 +306,28 @@ impl Rounds {
             return false;
         }
         self.records_due = Some(now + RENEWAL);
-        let current = record_tail::last_change(node.dir());
+        let current = record_tail::last_change(node.directory.dir());
         std::mem::replace(&mut self.seen_records, current) != current
     }
 }
 
 fn run(node: &Node, signal: &StopSignal, warn: &Warn) {
     let mut rounds = Rounds::new();
-    let mut keeper = node.instance().map(|_| CheckpointKeeper::default());
-    let mut seen_stops = stamp(&PENDING_STOPS.path(node.dir()));
-    let (_, mut seen_recorded) = node.members_and_stops();
+    let mut keeper = node
+        .directory
+        .instance()
+        .map(|_| CheckpointKeeper::default());
+    let mut seen_stops = stamp(&PENDING_STOPS.path(node.directory.dir()));
+    let (_, mut seen_recorded) = node.syncer.members_and_stops();
 
     loop {
-        let (members, recorded) = node.members_and_stops();
+        let (members, recorded) = node.syncer.members_and_stops();
         if recorded != seen_recorded && !signal.pause(head_start(members)) {
             return;
         }
         seen_recorded = recorded;
 
-        let stops = stamp(&PENDING_STOPS.path(node.dir()));
+        let stops = stamp(&PENDING_STOPS.path(node.directory.dir()));
         if std::mem::replace(&mut seen_stops, stops) != seen_stops && !signal.pause(HEAD_START) {
             return;
         }

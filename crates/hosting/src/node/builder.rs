@@ -1,26 +1,27 @@
 //! Opening an installation, or joining a group.
 
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::database::{date_cache_by_last_entry, explain_refused_row, fill_empty_cache};
-use super::former_database::ClosingAttempt;
-use super::second_server::SecondServer;
-use super::snapshot::LastUpdate;
-use super::{Node, NodeError, SyncReport};
-use crate::heads::SignedHeads;
+use super::directory::Directory;
 use crate::machine_key::MachineKey;
+use crate::node::peers::second_server::SecondServer;
+use crate::node::syncer::database::{
+    date_cache_by_last_entry, explain_refused_row, fill_empty_cache,
+};
+use crate::node::syncer::former_database::ClosingAttempt;
+use crate::node::{Node, NodeError, SyncReport};
 use crate::replica::{Replica, Settings};
 use crate::state_directory::state_directory;
 use crate::store::installation::pins::Pins;
 use crate::store::place::{followed_host, is_same_url};
 use crate::threads::Executor;
 use crate::transport::connection::Connector;
-use althing::authorization::{Installation, PinnedHeads};
+use althing::authorization::PinnedHeads;
 use althing::internal::closing::is_closed;
 use althing::internal::ledger::OnProgress;
 use althing::internal::storage::check_exists;
@@ -314,40 +315,13 @@ impl NodeBuilder {
             _ => {}
         }
 
-        let opened_at = ledger.last_view().map(|view| view.head);
-        let node = Node {
-            local: Installation::at(dir),
-            is_cache: ledger.is_cache(),
-            pins: pins.map(Mutex::new),
-            pinned_heads: self.pinned_heads,
-            is_entitled: false.into(),
-            sender: Mutex::new(Replica::new(settings.clone())),
-            receiver: Mutex::new(Replica::new(settings.clone())),
-            collecting: Mutex::default(),
-            snapshot: Mutex::new(LastUpdate::now(opened_at)),
-            this: OnceLock::new(),
-            follower: Mutex::new(replica),
-            heads: Mutex::new(SignedHeads::open(dir, None)),
-            gate: Mutex::default(),
-            changing: Mutex::default(),
-            host_clock: Mutex::default(),
-            peers: super::gossip::Peers::default(),
-            acknowledgements: Default::default(),
-            watcher: Mutex::default(),
-            freshness: super::freshness::Freshness::default(),
-            attempts: super::cut_off::Attempts::default(),
-            rotations: Mutex::default(),
-            confirming: super::confirm::Confirming::default(),
-            server: None,
-            settings,
-            options,
-            ledger,
-        };
-        node.refuse_hosting_a_cluster();
-        if node.is_cache && self.is_cache_current && node.is_host() {
-            node.note_sync(node.now());
+        let directory = Directory::new(settings, options, ledger, self.pinned_heads, pins);
+        let node = Node::new(directory, replica);
+        node.syncer.refuse_hosting_a_cluster();
+        if node.directory.is_cache && self.is_cache_current && node.is_host() {
+            node.syncer.note_sync(node.directory.now());
         } else {
-            node.review_contacts();
+            node.syncer.review_contacts();
         }
         Ok(node)
     }
@@ -457,8 +431,8 @@ impl NodeBuilder {
         }
 
         let node = self.open_from(replica)?;
-        node.gossip(true);
-        node.settings.loader.save(&synced.status.view);
+        node.peers.gossip(true);
+        node.directory.settings.loader.save(&synced.status.view);
         Ok((
             node.into_shared(),
             SyncReport {
@@ -476,23 +450,21 @@ impl NodeBuilder {
         }
 
         let replica = self.replica()?;
-        let mut node = self.open_from(replica)?;
+        let node = self.open_from(replica)?;
 
-        node.heads.lock().key = match serving.key.map(|key| key.open()).transpose() {
+        let key = match serving.key.map(|key| key.open()).transpose() {
             // A replica can follow without signing.
             Err(_) if !node.is_host() => None,
             key => key?,
         };
+        node.writer.sign_heads_for_server(key);
 
-        // Only a server has the background work that stores the end of a batch.
-        node.heads.lock().batches = true;
-
-        node.server = Some(Server {
+        node.directory.server.get_or_init(|| Server {
             instance: uuid::Uuid::new_v4().to_string(),
             secret: Digest::of(uuid::Uuid::new_v4().as_bytes()),
             url: serving.url,
             other_url: Mutex::default(),
-            started_at: node.now(),
+            started_at: node.directory.now(),
             is_closing: AtomicBool::new(false),
             second_server: Mutex::default(),
             closing: Mutex::default(),
@@ -500,11 +472,11 @@ impl NodeBuilder {
         });
 
         if node.is_host() {
-            node.read_database()?;
-            node.ledger.require_database(true)?;
+            node.directory.read_database()?;
+            node.directory.ledger.require_database(true)?;
         }
-        node.start_serving()?;
-        node.begin_confirming();
+        node.syncer.start_serving()?;
+        node.confirmations.begin_confirming();
         Ok(node.into_shared())
     }
 }

@@ -3,16 +3,12 @@
 //! [`althing::plan`] decides what to sign. This folder gathers its facts, and signs and submits the drafts. The
 //! terminal, the server, passkeys and embedders all come through here, so they have the same safeguards.
 
-// This comes first, because rustdoc lists the methods of `Node` in the order of their modules.
-mod stop;
-
-mod admissions;
 mod commit;
-mod committed;
 mod dating;
 mod follow_up;
 mod prepare;
 mod repeats;
+mod stop;
 mod stop_assessment;
 mod stop_delivery;
 mod stop_outcome;
@@ -20,8 +16,14 @@ mod stop_uncertainty;
 mod stop_wording;
 
 use std::io;
+use std::sync::Arc;
 
-use super::{Node, NodeError};
+use crate::node::directory::Directory;
+use crate::node::host_writer::HostWriter;
+use crate::node::peers::Peers;
+use crate::node::sender::Sender;
+use crate::node::syncer::Syncer;
+use crate::node::{Node, NodeError};
 use crate::protocol::codes;
 use crate::protocol::role::Reason;
 use althing::ledger::signing::JournaledKey;
@@ -31,22 +33,49 @@ use althing::storage::AppendError;
 use althing::values::label::Prose;
 use althing::{Command, Decision, LedgerError, NodeId, ProposalBuilder, ProposalId, Refusal};
 
-pub use committed::{AlsoSigned, Committed, Submission};
+use crate::node::{Committed, Submission};
 pub use follow_up::OtherStop;
 pub use repeats::EarlierAttempt;
 pub use stop::StopRequest;
 pub use stop_delivery::KeptStop;
 pub use stop_outcome::{StopOutcome, StopSummary};
 
+/// Prepares and commits plans. It has no state of its own.
+pub(crate) struct Signer {
+    directory: Arc<Directory>,
+    writer: Arc<HostWriter>,
+    peers: Arc<Peers>,
+    sender: Arc<Sender>,
+    syncer: Arc<Syncer>,
+}
+
+impl Signer {
+    pub(super) fn new(
+        directory: &Arc<Directory>,
+        writer: &Arc<HostWriter>,
+        peers: &Arc<Peers>,
+        sender: &Arc<Sender>,
+        syncer: &Arc<Syncer>,
+    ) -> Self {
+        Self {
+            directory: Arc::clone(directory),
+            writer: Arc::clone(writer),
+            peers: Arc::clone(peers),
+            sender: Arc::clone(sender),
+            syncer: Arc::clone(syncer),
+        }
+    }
+}
+
 /// What Althing's own programs do with plans, besides [`Node::prepare`] and [`Node::commit`].
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 pub struct Plans<'a> {
-    pub(super) node: &'a Node,
+    pub(super) signer: &'a Signer,
     reader: Reader,
 }
 
 /// Who will see a plan. A plan quotes the statements in the outbox, which are private until they are recorded.
-#[derive(Debug, Clone, Copy)]
+#[derive(Clone, Copy)]
 enum Reader {
     Own,
     Visitor(Option<NodeId>),
@@ -73,32 +102,31 @@ impl Reader {
 impl<'a> Plans<'a> {
     /// Plans for one of this installation's own users, who may see all kept statements.
     #[must_use]
-    pub const fn of(node: &'a Node) -> Self {
-        Self {
-            node,
-            reader: Reader::Own,
-        }
+    pub fn of(node: &'a Node) -> Self {
+        node.signer.plans()
     }
 
     /// Plans for a visitor, who is not one of this installation's users. They take into account only the kept
     /// statements of `member`, as whom the visitor has logged in.
     #[must_use]
-    pub const fn for_visitor(node: &'a Node, member: Option<NodeId>) -> Self {
+    pub fn for_visitor(node: &'a Node, member: Option<NodeId>) -> Self {
         Self {
-            node,
+            signer: &node.signer,
             reader: Reader::Visitor(member),
         }
     }
 }
 
-impl Node {
-    /// Prepares and commits a proposal in one step. Proposing does not count as approving.
-    ///
-    /// # Errors
-    /// If the proposal is invalid, the key is not a member's, this machine's clock is known to be wrong, or the rules
-    /// or the guards refuse it. The code `subject.unknown` means that it revokes a bare name that the ledger doesn't
-    /// know.
-    pub fn propose(
+impl Signer {
+    pub(super) const fn plans(&self) -> Plans<'_> {
+        Plans {
+            signer: self,
+            reader: Reader::Own,
+        }
+    }
+
+    /// Implements `Node::propose`.
+    pub(super) fn propose(
         &self,
         key: &JournaledKey,
         proposal: ProposalBuilder,
@@ -111,13 +139,8 @@ impl Node {
         Ok(committed.into_submission(id))
     }
 
-    /// Prepares and commits a ballot in one step. The proposal may be a stop that is not recorded yet. A member's
-    /// latest ballot before the decision counts. This also approves a stop from before a lift, of which only a
-    /// [prepared](Self::prepare) plan warns.
-    ///
-    /// # Errors
-    /// As [`propose`](Self::propose), and if the proposal is unknown here or its vote is over.
-    pub fn vote(
+    /// Implements `Node::vote`.
+    pub(super) fn vote(
         &self,
         key: &mut JournaledKey,
         proposal: ProposalId,
@@ -129,51 +152,37 @@ impl Node {
         Ok(committed.into_submission(proposal))
     }
 
-    /// Works out what a member would sign and what follows from it. It signs nothing.
-    ///
-    /// # Errors
-    /// If the rules or the guards refuse it, or this machine's clock is known to be wrong. The code `host.trouble` means
-    /// that it [repeats](Intent::unless_repeated) a recorded statement and this node may lack later entries, or that it
-    /// might repeat one and the shared store can't be read.
-    pub fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
-        Plans::of(self).read_before_repeat(intent)?;
+    /// Implements `Node::prepare`.
+    pub(super) fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
+        self.plans().read_before_repeat(intent)?;
         let prepare = || {
             let now = self.time_for(intent)?;
-            Plans::of(self).prepare_at(member, intent, now)
+            self.plans().prepare_at(member, intent, now)
         };
         match prepare() {
             // Another machine may have written the proposal a moment ago.
             Err(NodeError::Ledger(error))
-                if self.is_cache
+                if self.directory.is_cache
                     && matches!(*error, LedgerError::Refused(Refusal::UnknownProposal)) =>
             {
-                self.catch_up_with_database();
+                self.directory.catch_up_with_database();
                 prepare()
             }
             prepared => prepared,
         }
     }
 
-    /// Signs and submits a plan that the member has agreed to.
-    ///
-    /// # Errors
-    /// As [`prepare`](Self::prepare) and [`submit`](Self::submit). The code `plan.changed` means that the plan now has
-    /// other drafts, affects other grants or has a new objection: prepare it again, and show that. A stop is never
-    /// refused for this, and a ballot on one only if the group has lifted a freeze meanwhile. Statements that are kept
-    /// for the host are not an error: see [`Committed::kept`].
-    ///
-    /// A plan is refused with `plan.other-group` or `plan.other-member` if it was prepared for someone else, and with
-    /// `plan.committed` if it has already opened a vote.
-    pub fn commit(&self, key: &mut JournaledKey, plan: &Plan) -> Result<Committed, NodeError> {
+    /// Implements `Node::commit`.
+    pub(super) fn commit(
+        &self,
+        key: &mut JournaledKey,
+        plan: &Plan,
+    ) -> Result<Committed, NodeError> {
         self.commit_logged(key, plan, |_| Ok(()))
     }
 
-    /// As [`commit`](Self::commit), for a program that keeps a log of what it signs. `log` sees each statement before it
-    /// leaves this process.
-    ///
-    /// # Errors
-    /// As [`commit`](Self::commit). A statement for which `log` fails is not submitted.
-    pub fn commit_logged(
+    /// Implements `Node::commit_logged`.
+    pub(super) fn commit_logged(
         &self,
         key: &mut JournaledKey,
         plan: &Plan,
@@ -192,7 +201,7 @@ impl Node {
             )));
         }
 
-        let current = Plans::of(self).renew(key, plan)?;
+        let current = self.plans().renew(key, plan)?;
         let mut proposed = None;
         let committed = self.carry_out(key, &current, &mut |command| {
             if let Command::Propose(signed) = command {
@@ -224,19 +233,19 @@ impl Node {
         {
             return true;
         }
-        let known = Plans::of(self).known_votes(self.ledger.now());
+        let known = self.plans().known_votes(self.directory.ledger.now());
         known.is_ok_and(|state| state.proposals.get(vote).is_some())
     }
 
     fn check_name(&self, proposal: &ProposalBuilder) -> Result<(), NodeError> {
         let check = || {
-            let known = Plans::of(self).known_votes(self.ledger.now())?;
+            let known = self.plans().known_votes(self.directory.ledger.now())?;
             Ok(proposal.check_name(&known)?)
         };
         match check() {
             // Another machine may have proposed the subject a moment ago.
-            Err(NodeError::Name(_)) if self.is_cache => {
-                self.catch_up_with_database();
+            Err(NodeError::Name(_)) if self.directory.is_cache => {
+                self.directory.catch_up_with_database();
                 check()
             }
             checked => checked,
@@ -244,27 +253,27 @@ impl Node {
     }
 
     fn prepare_for(&self, key: &JournaledKey, intent: &Intent) -> Result<Plan, NodeError> {
-        self.prepare(Plans::of(self).member_of(key)?, intent)
+        self.prepare(self.plans().member_of(key)?, intent)
     }
 }
 
 impl Plans<'_> {
     /// The member whose current voting key is `key`.
     pub fn member_of(self, key: &JournaledKey) -> Result<NodeId, NodeError> {
-        let view = self.node.latest_view()?;
-        Ok(key.member(&view.state.settled(self.node.ledger.now()))?)
+        let view = self.signer.directory.latest_view()?;
+        Ok(key.member(&view.state.settled(self.signer.directory.ledger.now()))?)
     }
 
     /// Refuses a plan that was prepared for another group or another member.
     fn check_owner(self, key: &JournaledKey, plan: &Plan) -> Result<(), NodeError> {
-        let state = &self.node.latest_view()?.state;
+        let state = &self.signer.directory.latest_view()?.state;
         if plan.ledger != state.ledger {
             let reason = Reason::Guarded {
                 code: "plan.other-group",
-                hint: "commit it on a node of the group that it was prepared for",
+                hint: "commit it on a signer of the group that it was prepared for",
             };
             return Err(reason.because(format!(
-                "this plan is for the ledger {}, but this node has the ledger {}, so nothing was signed",
+                "this plan is for the ledger {}, but this signer has the ledger {}, so nothing was signed",
                 plan.ledger, state.ledger
             )));
         }
@@ -287,7 +296,7 @@ impl Plans<'_> {
     /// Prepares a plan again after the member has read it. Fails with `plan.changed` if the member has to read it again.
     pub fn renew(self, key: &JournaledKey, shown: &Plan) -> Result<Plan, NodeError> {
         self.check_owner(key, shown)?;
-        let current = self.node.prepare(shown.member, &shown.intent)?;
+        let current = self.signer.prepare(shown.member, &shown.intent)?;
         if current.is_covered_by(shown) {
             return Ok(current);
         }

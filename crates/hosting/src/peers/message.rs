@@ -164,6 +164,34 @@ pub struct SyncMessage {
 }
 
 impl SyncMessage {
+    /// A message that has only its summary.
+    pub(crate) fn empty(summary: Summary) -> Self {
+        Self {
+            summary,
+            is_announced: false,
+            is_urgent: false,
+            seen: None,
+            has: BTreeSet::new(),
+            is_diverged: false,
+            elections: Vec::new(),
+            entries: None,
+            addresses: Vec::new(),
+            stops: Vec::new(),
+            complete: Vec::new(),
+            ballots: Vec::new(),
+            confirmed: None,
+            confirmations: Vec::new(),
+            use_tag: None,
+            use_dates: None,
+            use_lists: Vec::new(),
+            host_time: None,
+            visitors: Vec::new(),
+            ticket: None,
+            poll_token: None,
+            answered: None,
+        }
+    }
+
     pub(crate) fn has_content(&self) -> bool {
         !(self.elections.is_empty()
             && self.entries.is_none()

@@ -6,9 +6,9 @@ use std::path::Path;
 
 use uuid::Uuid;
 
-use super::ConfirmedStop;
-use super::confirm::enrolled_on_databases;
-use super::outcomes::Enrolled;
+use crate::node::ConfirmedStop;
+use crate::node::confirmations::identity::enrolled_on_databases;
+use crate::node::confirmations::outcomes::Enrolled;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use althing::authorization::Authorizer;

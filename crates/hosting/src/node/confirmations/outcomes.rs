@@ -5,17 +5,19 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::gossip::TIMEOUT;
-use super::parts::{EnforcementPoints, Replication};
-use super::report::remaining_grants;
-use super::{Node, NodeError};
 use crate::history::head_keys_of;
+use crate::node::NodeError;
+use crate::node::confirmations::Confirmations;
+use crate::node::confirmations::identity::enrolled_on_databases;
+use crate::node::facades::{EnforcementPoints, Replication};
+use crate::node::timeouts::PEER_TIMEOUT;
 use crate::protocol::exchange::Budget;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, Holdings, is_valid, tag_of};
 use crate::store::installation::roster::Roster;
 use crate::store::leases::list;
 use crate::time::stamp;
+use althing::GrantKind;
 use althing::authorization::Authorizer;
 use althing::internal::confirmation::{
     Confirmation, Confirmer, DecidedStop, GroupOutcome, Obstacle, Outcome,
@@ -73,7 +75,7 @@ impl ConfirmedStop {
         awaited.map(|it| it.member.as_str())
     }
 
-    pub(super) fn has_report_from(&self, member: &str) -> bool {
+    pub(in crate::node) fn has_report_from(&self, member: &str) -> bool {
         self.members.0.iter().any(|it| {
             it.member == member
                 && !matches!(it.outcome, Outcome::Unconfirmed | Outcome::CannotConfirm)
@@ -82,16 +84,16 @@ impl ConfirmedStop {
 }
 
 /// What is known of the installations that confirm stops.
-pub(super) struct Enrolled {
-    pub(super) enrolments: Vec<Confirmation>,
+pub(in crate::node) struct Enrolled {
+    pub(in crate::node) enrolments: Vec<Confirmation>,
     /// The last entry before the host began to confirm, if that is known without an enrolment.
-    pub(super) host_start: Option<u64>,
-    pub(super) database_members: BTreeSet<NodeId>,
+    pub(in crate::node) host_start: Option<u64>,
+    pub(in crate::node) database_members: BTreeSet<NodeId>,
 }
 
 impl Enrolled {
     /// Adds up the verified reports on each stop. The newest stop comes first.
-    pub(super) fn outcomes(
+    pub(in crate::node) fn outcomes(
         &self,
         mut stops: Vec<Stop>,
         reports_on: impl Fn(ProposalId) -> Vec<Confirmation>,
@@ -165,13 +167,15 @@ impl EnforcementPoints<'_> {
     #[must_use]
     pub fn receives_confirmations(&self, state: &State) -> bool {
         let node = self.node;
-        !node.is_cache || !node.is_host() || node.own_member(state).is_some()
+        !node.directory.is_cache || !node.is_host() || node.own_member(state).is_some()
     }
 
     /// The pending stops and those of the last 30 days, the newest first.
     #[must_use]
     pub fn recent_stops(&self, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
-        self.node.outcomes(Stop::recent(authorizer), authorizer)
+        self.node
+            .confirmations
+            .outcomes(Stop::recent(authorizer), authorizer)
     }
 
     /// Those of the [recent stops](Self::recent_stops) that cover a subject, or an agent that delegated to it.
@@ -182,6 +186,7 @@ impl EnforcementPoints<'_> {
         subject: &Subject,
     ) -> Vec<ConfirmedStop> {
         self.node
+            .confirmations
             .outcomes(Stop::recent_of(authorizer, subject), authorizer)
     }
 
@@ -198,8 +203,8 @@ impl EnforcementPoints<'_> {
         // A confirmation that can't be fetched shows as not confirmed.
         let _ = ids
             .chunks(100)
-            .try_for_each(|some| self.node.fetch_confirmations(some));
-        self.node.outcomes(stops, authorizer)
+            .try_for_each(|some| self.node.confirmations.fetch_confirmations(some));
+        self.node.confirmations.outcomes(stops, authorizer)
     }
 
     /// The stops in `ids`, with the confirmations that are already stored. This never waits for another server.
@@ -209,13 +214,13 @@ impl EnforcementPoints<'_> {
         authorizer: &Authorizer,
         ids: &BTreeSet<ProposalId>,
     ) -> Vec<ConfirmedStop> {
-        self.node.known_stops(authorizer, ids)
+        self.node.confirmations.known_stops(authorizer, ids)
     }
 
     /// The valid statements that bear on a stop, for a receipt.
     #[must_use]
     pub fn confirmations_of(&self, stop: ProposalId, state: &State) -> Vec<Signed<Confirmation>> {
-        let store = ConfirmationStore::open(self.node.dir());
+        let store = ConfirmationStore::open(self.node.directory.dir());
         let names = store.names_of(ENROLMENTS).chain(store.names_of(stop));
         let stored = names.filter_map(|name| store.read(name));
         stored.filter(|signed| is_valid(signed, state)).collect()
@@ -226,12 +231,14 @@ impl Replication<'_> {
     /// As many of the confirmations that `theirs` lacks as fit in a reply.
     #[must_use]
     pub fn confirmations_for(&self, theirs: &Holdings) -> Vec<Signed<Confirmation>> {
-        self.node.missing_from(theirs, &mut Budget::new())
+        self.node
+            .confirmations
+            .missing_from(theirs, &mut Budget::new())
     }
 }
 
-impl Node {
-    pub(crate) fn known_stops(
+impl Confirmations {
+    pub(in crate::node) fn known_stops(
         &self,
         authorizer: &Authorizer,
         ids: &BTreeSet<ProposalId>,
@@ -240,22 +247,22 @@ impl Node {
     }
 
     /// Stores the confirmations that are valid, new and about a known stop. Returns their number.
-    pub(super) fn receive_confirmations(&self, offered: &[Signed<Confirmation>]) -> usize {
+    pub(in crate::node) fn receive_confirmations(&self, offered: &[Signed<Confirmation>]) -> usize {
         let Some(authorizer) = (!offered.is_empty())
-            .then(|| self.authorizer().ok())
+            .then(|| self.directory.authorizer().ok())
             .flatten()
         else {
             return 0;
         };
         let stops: Vec<_> = Stop::ids(&authorizer).collect();
         let (mut store, state) = (
-            ConfirmationStore::open(self.dir()),
+            ConfirmationStore::open(self.directory.dir()),
             &authorizer.view().state,
         );
         let replaced_keys = |member| self.keys_before_replacement(member, state);
         let own = self.installation_id();
         // A command beside the server has to know what the server has heard.
-        let roster = Roster::load(self.dir());
+        let roster = Roster::load(self.directory.dir());
         let is_wanted = |confirmation: &Confirmation| match confirmation.proposal() {
             Some(stop) => stops.contains(&stop) && !roster.needs_upgrade(confirmation.member),
             // Without an old machine's enrolment, its member's other machines would confirm for it.
@@ -285,20 +292,20 @@ impl Node {
 
         // Finding them reads the whole ledger, which a peer must not be able to cause with every message.
         let slot = (node, current.fingerprint());
-        if let Some(keys) = self.confirming.head_keys.lock().get(&slot) {
+        if let Some(keys) = self.head_keys.lock().get(&slot) {
             return keys.clone();
         }
         // The enrolment is offered again with the next exchange.
-        let Ok(keys) = head_keys_of(node, &self.files(), state.entries) else {
+        let Ok(keys) = head_keys_of(node, &self.directory.files(), state.entries) else {
             return Vec::new();
         };
-        self.confirming.head_keys.lock().insert(slot, keys.clone());
+        self.head_keys.lock().insert(slot, keys.clone());
         keys
     }
 
-    fn outcomes(&self, stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
+    pub(super) fn outcomes(&self, stops: Vec<Stop>, authorizer: &Authorizer) -> Vec<ConfirmedStop> {
         let state = &authorizer.view().state;
-        let store = ConfirmationStore::open(self.dir());
+        let store = ConfirmationStore::open(self.directory.dir());
         let enrolments = self.verified(&store, store.names_of(ENROLMENTS), state);
         let enrolled = Enrolled {
             database_members: self.members_on_databases(&enrolments, state),
@@ -311,7 +318,7 @@ impl Node {
 
     /// Reads the confirmations in the files `names`, and returns those that verify under the current keys. Of one
     /// installation's, the oldest comes first.
-    pub(super) fn verified<'a>(
+    pub(in crate::node) fn verified<'a>(
         &self,
         store: &ConfirmationStore,
         names: impl Iterator<Item = &'a String>,
@@ -322,7 +329,7 @@ impl Node {
             Some(member.head_key()?.fingerprint())
         };
 
-        let mut known = self.confirming.verified.lock();
+        let mut known = self.verified.lock();
         let verify = |name: &String| {
             let cached = known.get(name);
             if let Some((_, statement)) = cached.filter(|(key, it)| key_of(it) == Some(*key)) {
@@ -338,9 +345,9 @@ impl Node {
 
     /// The file names of this member's confirmations. No other member's can change what this installation signs.
     pub(crate) fn own_confirmations(&self) -> Vec<String> {
-        let mut names = list(&CONFIRMATIONS.path(self.dir())).unwrap_or_default();
-        let view = self.ledger.last_view();
-        if let Some(member) = view.and_then(|view| self.own_member(&view.state)) {
+        let mut names = list(&CONFIRMATIONS.path(self.directory.dir())).unwrap_or_default();
+        let view = self.directory.ledger.last_view();
+        if let Some(member) = view.and_then(|view| self.directory.own_member(&view.state)) {
             let member = member.digest().to_string();
             names.retain(|name| name.contains(&member));
         }
@@ -348,31 +355,32 @@ impl Node {
     }
 
     /// The ids of the stored confirmations of the latest stops.
-    pub(super) fn holdings(&self) -> Arc<Holdings> {
+    pub(in crate::node) fn holdings(&self) -> Arc<Holdings> {
         // A further change could leave the stamp as it is if that is very recent, or counts whole seconds.
-        let stamp = stamp(&CONFIRMATIONS.path(self.dir()));
+        let stamp = stamp(&CONFIRMATIONS.path(self.directory.dir()));
         let stamp = stamp.filter(|(_, _, nanos, is_new)| *nanos != 0 && !is_new);
         let stops = self.compared_stops();
-        if let Some((at, of, known)) = &*self.confirming.holdings.lock()
+        if let Some((at, of, known)) = &*self.holdings.lock()
             && (Some(*at), of) == (stamp, &stops)
         {
             return Arc::clone(known);
         }
 
-        let listed = Arc::new(ConfirmationStore::open(self.dir()).holdings(stops.iter().copied()));
-        *self.confirming.holdings.lock() = stamp.map(|at| (at, stops, Arc::clone(&listed)));
+        let listed =
+            Arc::new(ConfirmationStore::open(self.directory.dir()).holdings(stops.iter().copied()));
+        *self.holdings.lock() = stamp.map(|at| (at, stops, Arc::clone(&listed)));
         listed
     }
 
     /// Changes whenever the [holdings](Self::holdings) do.
-    pub(super) fn confirmations_tag(&self) -> Option<althing::Digest> {
+    pub(in crate::node) fn confirmations_tag(&self) -> Option<althing::Digest> {
         CONFIRMATIONS
-            .exists(self.dir())
+            .exists(self.directory.dir())
             .then(|| tag_of(&self.holdings()))?
     }
 
-    pub(super) fn compared_stops(&self) -> Vec<ProposalId> {
-        let Ok(authorizer) = self.authorizer() else {
+    pub(in crate::node) fn compared_stops(&self) -> Vec<ProposalId> {
+        let Ok(authorizer) = self.directory.authorizer() else {
             return Vec::new();
         };
         let members = authorizer.state().members.iter().count();
@@ -380,29 +388,65 @@ impl Node {
         latest.collect()
     }
 
-    pub(super) fn missing_from(
+    pub(in crate::node) fn missing_from(
         &self,
         theirs: &Holdings,
         budget: &mut Budget,
     ) -> Vec<Signed<Confirmation>> {
-        let store = ConfirmationStore::open(self.dir());
+        let store = ConfirmationStore::open(self.directory.dir());
         let missing = store.missing_from(theirs);
         missing.take_while(|signed| budget.fits(signed)).collect()
     }
 
     /// Fetches the missing confirmations of these stops from the followed server.
-    pub(super) fn fetch_confirmations(&self, stops: &[ProposalId]) -> Result<(), NodeError> {
-        let Some(url) = self.followed_url().filter(|_| !self.options.is_offline) else {
+    pub(in crate::node) fn fetch_confirmations(
+        &self,
+        stops: &[ProposalId],
+    ) -> Result<(), NodeError> {
+        let Some(url) = self
+            .directory
+            .followed_url()
+            .filter(|_| !self.directory.options.is_offline)
+        else {
             return Ok(());
         };
-        let server = self.settings.within(TIMEOUT).connect(&url)?;
+        let server = self.directory.settings.within(PEER_TIMEOUT).connect(&url)?;
         // A reply holds about 200, and a server that always has more must not keep the caller for ever.
         for _ in 0..50 {
-            let has = ConfirmationStore::open(self.dir()).holdings(stops.iter().copied());
+            let has = ConfirmationStore::open(self.directory.dir()).holdings(stops.iter().copied());
             if self.receive_confirmations(&server.confirmations(&has)?) == 0 {
                 break;
             }
         }
         Ok(())
     }
+
+    /// The members who are known to have machines on a database.
+    pub(in crate::node) fn members_on_databases(
+        &self,
+        enrolments: &[Confirmation],
+        state: &State,
+    ) -> BTreeSet<NodeId> {
+        let mut members = enrolled_on_databases(enrolments, state);
+        if self.directory.is_cache && self.directory.is_host() {
+            members.insert(state.host.node);
+        }
+        members
+    }
+}
+
+/// The grants by which this installation allows `subject` now, or will once they become valid.
+pub(in crate::node) fn remaining_grants(
+    subject: &Subject,
+    authorizer: &Authorizer,
+) -> Vec<GrantId> {
+    let standings = authorizer.standings();
+    let kinds = [GrantKind::Model, GrantKind::Agent].into_iter();
+    let live = kinds.flat_map(|kind| standings.live_grants(kind, subject, authorizer.now()));
+    let remaining = live.filter(|grant| {
+        grant
+            .denials()
+            .all(|cause| cause.reason == CheckReason::NotYetValid)
+    });
+    remaining.map(|grant| grant.id).collect()
 }

@@ -3,9 +3,10 @@
 use std::slice;
 use std::sync::atomic::Ordering::SeqCst;
 
-use super::{EarlierAttempt, Node, NodeError, Plans, Replication};
 use crate::error::CopyError;
 use crate::machine_key::MachineKey;
+use crate::node::confirmer::StopConfirmer;
+use crate::node::{EarlierAttempt, Node, NodeError, Replication};
 use crate::protocol::queue::QueueStatus;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::statements::is_recorded;
@@ -26,38 +27,32 @@ const RESERVE: u32 = 50;
 /// How many statements even a log's daily anchor leaves, so that a member with many machines can still sign a stop.
 const DAILY_RESERVE: u32 = 20;
 
-impl Node {
-    pub(crate) fn keep_for_next_start(&self, anchor: &Command) -> Result<bool, NodeError> {
-        if self.is_cache || !guards::has_replicas(self.dir()) {
+impl StopConfirmer {
+    fn keep_for_next_start(&self, anchor: &Command) -> Result<bool, NodeError> {
+        if self.directory.is_cache || !guards::has_replicas(self.directory.dir()) {
             return Ok(false);
         }
         let anchor = slice::from_ref(anchor);
-        let (Admission::Record | Admission::Refuse(Reason::Starting)) = self.admission(anchor)?
+        let (Admission::Record | Admission::Refuse(Reason::Starting)) =
+            self.writer.admission(anchor)?
         else {
             return Ok(false);
         };
 
         // The follower is still running, and would record the anchor in its next step.
-        if let Some(server) = &self.server {
+        if let Some(server) = self.directory.server.get() {
             server.is_closing.store(true, SeqCst);
         }
-        let term = self.latest_view()?.state.term;
-        queue::change(self.dir(), |queue| queue.accept(anchor, term, self.now()))?;
+        let term = self.directory.latest_view()?.state.term;
+        queue::change(self.directory.dir(), |queue| {
+            queue.accept(anchor, term, self.directory.now())
+        })?;
         Ok(true)
     }
 
-    /// Verifies the records beside the ledger, and signs their head into the ledger with the member's machine key. After
-    /// that, [`verify_records`](Self::verify_records) notices any change to them. Call it daily and at shutdown.
-    ///
-    /// Each of a member's machines needs its own `name`. The call also succeeds if there is nothing new, or if an anchor
-    /// is kept until the host answers. No further anchor is signed while one is kept.
-    ///
-    /// # Errors
-    /// `records.other` if the records don't match an earlier anchor, and `key.no-machine` without a member's
-    /// [keys](crate::NodeBuilder::keys). `records.anchor-reserve` if the member needs the rest of today's statements for
-    /// proposals and stops. `host.starting` while a restarted host waits for its replicas; try again later.
-    pub fn anchor_records(&self, name: &Slug) -> Result<(), NodeError> {
-        let mut next = NextAnchor::of(self, Some(name))?;
+    /// Implements `Node::anchor_records`.
+    pub(in crate::node) fn anchor_records(&self, name: &Slug) -> Result<(), NodeError> {
+        let mut next = NextAnchor::current(self, Some(name))?;
         // A program that doesn't follow the host would never send a kept anchor.
         if let Some(kept) = next.kept.take() {
             if next.deliver(Command::AnchorRecords(kept), AnchorOccasion::Routine)?
@@ -65,10 +60,10 @@ impl Node {
             {
                 return Ok(());
             }
-            next = NextAnchor::of(self, Some(name))?;
+            next = NextAnchor::current(self, Some(name))?;
         }
 
-        let is_renamed = next.log.name(&*self.ledger().state()?)? != next.name;
+        let is_renamed = next.log.name(&*self.directory.ledger().state()?)? != next.name;
         next.submit(AnchorOccasion::Routine)?;
         if is_renamed {
             // The command and the server go by the saved name.
@@ -77,19 +72,11 @@ impl Node {
         Ok(())
     }
 
-    /// Verifies the records beside the ledger against the anchors that this node's member signed under `name`. The caller
-    /// supplies the name, because a forged log could call itself anything.
-    ///
-    /// This proves nothing about the records that the result's `completeness` counts as `not_anchored`, `pruned` or
-    /// `lost`. An auditor without keys gives [`RecordLog::audit`] the owner and the name instead.
-    ///
-    /// # Errors
-    /// [`NodeError::Records`] if the records were changed, `records.not-anchored` unless one of those anchors matches,
-    /// and `key.no-machine` without a member's [keys](crate::NodeBuilder::keys).
-    pub fn verify_records(&self, name: &Slug) -> Result<RecordAudit, NodeError> {
-        let state = self.ledger().state()?;
+    /// Implements `Node::verify_records`.
+    pub(in crate::node) fn verify_records(&self, name: &Slug) -> Result<RecordAudit, NodeError> {
+        let state = self.directory.ledger().state()?;
         let member = self.anchor_key(&state)?.head_signer(&state)?;
-        let audit = RecordLog::at(self.dir()).audit(&state, &[member], Some(name))?;
+        let audit = RecordLog::at(self.directory.dir()).audit(&state, &[member], Some(name))?;
 
         // The audit also accepts an anchor whose records have all been pruned, which nothing can be compared with.
         let has_match = audit.verified.anchors.iter().any(|it| it.node == member);
@@ -108,7 +95,7 @@ impl Node {
 
     /// The key is looked up each time, because it may have been rotated since the node was opened.
     fn anchor_key(&self, state: &State) -> Result<JournaledKey, NodeError> {
-        if let Some(keys) = &self.settings.keys
+        if let Some(keys) = &self.directory.settings.keys
             && let Some(key) = MachineKey::of_member(keys, state).map_err(CopyError::from)?
         {
             return Ok(key.open()?);
@@ -147,7 +134,7 @@ pub enum AnchorOccasion {
 
 /// The steps to a log's next anchor. The server adds a schedule to them, and the command line a question.
 pub struct NextAnchor<'a> {
-    node: &'a Node,
+    confirmer: &'a StopConfirmer,
     log: RecordLog,
     key: JournaledKey,
     member: NodeId,
@@ -168,8 +155,7 @@ pub struct NextAnchor<'a> {
 impl<'a> NextAnchor<'a> {
     /// An anchor with the current machine key of the node's member.
     pub fn of(node: &'a Node, name: Option<&'a Slug>) -> Result<Self, NodeError> {
-        let state = node.ledger().state()?;
-        Self::with_key(node, node.anchor_key(&state)?, name, &state)
+        Self::current(&node.confirmer, name)
     }
 
     /// An anchor with a key that the user has chosen.
@@ -179,13 +165,27 @@ impl<'a> NextAnchor<'a> {
         given_name: Option<&'a Slug>,
         state: &State,
     ) -> Result<Self, NodeError> {
-        let log = RecordLog::at(node.dir());
+        Self::new(&node.confirmer, key, given_name, state)
+    }
+
+    fn current(confirmer: &'a StopConfirmer, name: Option<&'a Slug>) -> Result<Self, NodeError> {
+        let state = confirmer.directory.ledger().state()?;
+        Self::new(confirmer, confirmer.anchor_key(&state)?, name, &state)
+    }
+
+    fn new(
+        confirmer: &'a StopConfirmer,
+        key: JournaledKey,
+        given_name: Option<&'a Slug>,
+        state: &State,
+    ) -> Result<Self, NodeError> {
+        let log = RecordLog::at(confirmer.directory.dir());
         let member = key.head_signer(state)?;
         let name = log.name_or(given_name, state)?;
         let logs = state.records.get(&member);
         let last = logs.and_then(|logs| logs.get(&name)).cloned();
 
-        let now = node.ledger().now().max(state.now);
+        let now = confirmer.directory.ledger().now().max(state.now);
         let statements_left = state
             .members
             .get(member)
@@ -196,7 +196,7 @@ impl<'a> NextAnchor<'a> {
         let reserve = if is_daily { DAILY_RESERVE } else { RESERVE };
 
         let mut next = Self {
-            node,
+            confirmer,
             log,
             key,
             member,
@@ -212,7 +212,11 @@ impl<'a> NextAnchor<'a> {
     }
 
     fn read_outbox(&mut self, state: &State) {
-        for queued in queue::load(self.node.dir()).statements.iter().rev() {
+        for queued in queue::load(self.confirmer.directory.dir())
+            .statements
+            .iter()
+            .rev()
+        {
             if let Command::AnchorRecords(signed) = &queued.command
                 && signed.content().node == self.member
                 && signed.content().log == self.name
@@ -248,14 +252,20 @@ impl<'a> NextAnchor<'a> {
             && kept.content().root == tree.root
         {
             let kept = Command::AnchorRecords(kept.clone());
-            if Plans::of(self.node).kept_statements()?.contains(&kept) {
+            if self
+                .confirmer
+                .signer
+                .plans()
+                .kept_statements()?
+                .contains(&kept)
+            {
                 return Ok(Some(EarlierAttempt::Kept(Box::new(kept))));
             }
         }
         if self.last.as_ref().is_none_or(|last| last.root != tree.root) {
             return Ok(None);
         }
-        Plans::of(self.node).check_repeat(None)?;
+        self.confirmer.signer.plans().check_repeat(None)?;
         Ok(Some(EarlierAttempt::Recorded))
     }
 
@@ -273,7 +283,7 @@ impl<'a> NextAnchor<'a> {
 
     /// Verifies, signs and submits, unless there is nothing new.
     pub fn submit(&self, occasion: AnchorOccasion) -> Result<AnchorProgress, NodeError> {
-        let state = self.node.ledger().state()?;
+        let state = self.confirmer.directory.ledger().state()?;
         let anchored = self.last.as_ref().map_or(0, |last| last.size);
         let resumed = match &self.last {
             Some(last) if occasion != AnchorOccasion::Routine => self.log.verify_after(last),
@@ -298,7 +308,7 @@ impl<'a> NextAnchor<'a> {
             ));
         }
 
-        let now = self.node.signing_time()?;
+        let now = self.confirmer.signer.signing_time()?;
         let anchor = match self.earlier_attempt(tree)? {
             Some(EarlierAttempt::Kept(kept)) => *kept,
             _ => self.sign(tree, &state, now)?,
@@ -311,10 +321,10 @@ impl<'a> NextAnchor<'a> {
         anchor: Command,
         occasion: AnchorOccasion,
     ) -> Result<AnchorProgress, NodeError> {
-        if occasion == AnchorOccasion::Shutdown && self.node.keep_for_next_start(&anchor)? {
+        if occasion == AnchorOccasion::Shutdown && self.confirmer.keep_for_next_start(&anchor)? {
             return Ok(AnchorProgress::Kept);
         }
-        match self.node.submit(&[anchor]) {
+        match self.confirmer.sender.submit(&[anchor]) {
             Ok(_) => Ok(AnchorProgress::Recorded),
             Err(error) if error.is_kept() => Ok(AnchorProgress::Kept),
             Err(error) => Err(error),
@@ -327,6 +337,6 @@ impl Replication<'_> {
     ///
     /// No replica could fetch an entry that is written now, so a restore of this host would wait for it forever.
     pub fn keep_for_next_start(&self, anchor: &Command) -> Result<bool, NodeError> {
-        self.node.keep_for_next_start(anchor)
+        self.node.confirmer.keep_for_next_start(anchor)
     }
 }

@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
-use super::{Node, NodeError, SyncReport};
 use crate::error::CopyError;
 use crate::heads::{has_majority, merge, sign_head};
+use crate::node::confirmer::StopConfirmer;
+use crate::node::{Node, NodeError, SyncReport};
 use crate::protocol::role::Reason;
 use crate::protocol::start::Phase;
 use crate::store::installation::guards::has_replicas;
@@ -21,52 +22,45 @@ use althing::ledger::signing::JournaledKey;
 use althing::{Checkpoint, Command, Event, Head, Member, Seconds, State, Timestamp};
 
 /// How long the other members' servers get to cosign. One that is running needs a fraction of a second.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(8);
+pub(in crate::node) const TIMEOUT: Duration = Duration::from_secs(8);
 
 const POLL: Duration = Duration::from_millis(200);
 
 /// Members sign only the latest entry, so the state is recorded again if another entry follows too soon.
 const ATTEMPTS: usize = 3;
 
-impl Node {
-    /// Returns a checkpoint that ends with a state record and that members with more than half of the weight have signed,
-    /// for a receipt. This member and `signers` sign here, and the other members' installations as they sync.
-    ///
-    /// If the ledger already ends with a state record, its signatures count, so members without a server can sign one
-    /// after the other. A new record is made if the existing one has a majority but is older than `max_age`. If too few
-    /// members sign the new record, the older checkpoint is returned.
-    ///
-    /// # Errors
-    /// `receipt.too-few-signatures`, with the names of those who have not signed within a few seconds.
-    pub fn cosigned_state(
+impl StopConfirmer {
+    /// Implements `Node::cosigned_state`.
+    pub(in crate::node) fn cosigned_state(
         &self,
         signers: &mut [JournaledKey],
         max_age: Seconds,
     ) -> Result<Checkpoint, NodeError> {
-        self.check_not_restored()?;
+        self.writer.check_not_restored()?;
 
-        let mut view = self.ledger.view()?;
+        let mut view = self.directory.ledger.view()?;
         let mut older = None;
         let mut must_record = !self.ends_with_record(&view);
         for _ in 0..=ATTEMPTS {
             let mut timeout = TIMEOUT;
             if must_record {
                 timeout = self.record_state()?;
-                view = self.ledger.view()?;
+                view = self.directory.ledger.view()?;
             }
             let Some(checkpoint) = self.collect_signatures(&view, signers, timeout)? else {
                 must_record = true;
                 continue;
             };
             if !has_majority(&checkpoint, &view.state) {
-                return older.ok_or_else(|| too_few(&checkpoint, &view.state, self.is_cache));
+                return older
+                    .ok_or_else(|| too_few(&checkpoint, &view.state, self.directory.is_cache));
             }
 
             if let Some(change) = MemberChange::last(&view.state) {
                 // Keeping it is optional: without it, later receipts rely on ballots, and say so.
-                let _ = change.keep(&checkpoint, self.dir(), &view.state);
+                let _ = change.keep(&checkpoint, self.directory.dir(), &view.state);
             }
-            if must_record || self.ledger.now() < view.state.now.saturating_add(max_age) {
+            if must_record || self.directory.ledger.now() < view.state.now.saturating_add(max_age) {
                 return Ok(checkpoint);
             }
             older = Some(checkpoint);
@@ -78,16 +72,15 @@ impl Node {
         })
     }
 
-    /// The checkpoints that this installation has kept after changes of members, for
-    /// [`ReceiptFile::with_history`](althing::receipts::ReceiptFile::with_history).
-    #[must_use]
-    pub fn kept_checkpoints(&self) -> Vec<Checkpoint> {
-        kept_checkpoints::load(self.dir())
+    /// Implements `Node::kept_checkpoints`.
+    pub(in crate::node) fn kept_checkpoints(&self) -> Vec<Checkpoint> {
+        kept_checkpoints::load(self.directory.dir())
     }
 
     /// Returns whether no other installation will send signatures or confirmations, so that waiting is pointless.
     pub(super) fn expects_nobody(&self) -> bool {
-        self.options.is_offline || self.is_host() && !has_replicas(self.dir())
+        self.directory.options.is_offline
+            || self.directory.is_host() && !has_replicas(self.directory.dir())
     }
 
     /// Has the state recorded, and returns how much of [`TIMEOUT`] is left for the signatures.
@@ -100,9 +93,10 @@ impl Node {
             threads::retry(TIMEOUT, POLL, || self.sync_again().ok());
         }
 
-        let before = self.ledger.view()?.head;
-        let was_following = self.role() == Role::Replica && !self.local().has(Fault::Unreachable);
-        let Err(error) = self.submit(&[Command::RecordState]) else {
+        let before = self.directory.ledger.view()?.head;
+        let was_following = self.directory.role() == Role::Replica
+            && !self.directory.local().has(Fault::Unreachable);
+        let Err(error) = self.sender.submit(&[Command::RecordState]) else {
             return Ok(TIMEOUT);
         };
         let is_unreachable = matches!(
@@ -116,7 +110,7 @@ impl Node {
         let started = Instant::now();
         let fetched = threads::retry(TIMEOUT, POLL, || {
             self.sync_again().ok()?;
-            (self.ledger.view().ok()?.head != before).then_some(())
+            (self.directory.ledger.view().ok()?.head != before).then_some(())
         });
         fetched.ok_or(error)?;
         Ok(TIMEOUT.saturating_sub(started.elapsed()))
@@ -124,7 +118,8 @@ impl Node {
 
     /// Returns whether this command's sync has just timed out. Unlike a refused connection, that may be one slow reply.
     fn has_host_timed_out(&self) -> bool {
-        let (Some(breaker), Some(url)) = (self.breaker(), self.followed_url()) else {
+        let (Some(breaker), Some(url)) = (self.directory.breaker(), self.directory.followed_url())
+        else {
             return false;
         };
         breaker.has_timed_out(&url, Instant::now())
@@ -133,18 +128,20 @@ impl Node {
     /// Gives the next request to the host its usual timeout, for a caller that retries within a time limit of its own.
     /// After one slow reply, a distant host would otherwise miss every shortened timeout for most of that time.
     pub(super) fn forget_host_timeout(&self) {
-        if let (Some(breaker), Some(url)) = (self.breaker(), self.followed_url()) {
+        if let (Some(breaker), Some(url)) =
+            (self.directory.breaker(), self.directory.followed_url())
+        {
             breaker.forget_timeout(&url);
         }
     }
 
     fn sync_again(&self) -> Result<SyncReport, NodeError> {
         self.forget_host_timeout();
-        self.sync()
+        self.syncer.sync()
     }
 
     fn ends_with_record(&self, view: &LedgerView) -> bool {
-        let last = history::entry(&self.files(), view.head.seq);
+        let last = history::entry(&self.directory.files(), view.head.seq);
         last.is_some_and(|entry| matches!(entry.event, Event::StateRecorded(_)))
     }
 
@@ -161,13 +158,24 @@ impl Node {
         }
         let head = view.tree_head();
         let state = &view.state;
-        let has_moved = || self.ledger.view().is_ok_and(|now| now.head != view.head);
+        let has_moved = || {
+            self.directory
+                .ledger
+                .view()
+                .is_ok_and(|now| now.head != view.head)
+        };
 
         let mut own = None;
-        keyring::refresh(&mut own, self.settings.keys.as_ref(), state)?;
+        keyring::refresh(&mut own, self.directory.settings.keys.as_ref(), state)?;
         let mut signed = Vec::new();
         for key in signers.iter_mut().chain(&mut own) {
-            match sign_head(key, &head, view, self.dir(), self.ledger.now()) {
+            match sign_head(
+                key,
+                &head,
+                view,
+                self.directory.dir(),
+                self.directory.ledger.now(),
+            ) {
                 Ok(checkpoint) => signed.push(checkpoint),
                 // The member's server has signed a later head with the same key.
                 Err(_) if has_moved() => return Ok(None),
@@ -175,7 +183,8 @@ impl Node {
             }
         }
 
-        let own = merge(&head, None, &signed, state, self.now()).map_err(CopyError::from)?;
+        let own =
+            merge(&head, None, &signed, state, self.directory.now()).map_err(CopyError::from)?;
         let all = self.await_majority(view, own, timeout);
         let is_overtaken = !has_majority(&all, state) && has_moved();
         Ok((!is_overtaken).then_some(all))
@@ -196,15 +205,19 @@ impl Node {
             timeout
         };
         threads::retry(timeout, POLL, || {
-            if self.role() == Role::Replica && !has_majority(&all, state) {
+            if self.directory.role() == Role::Replica && !has_majority(&all, state) {
                 // If the sync fails, the result names the members whose signatures are missing.
                 let _ = self.sync_again();
             }
-            let stored = Vec::from_iter(known_checkpoint(self.dir()));
-            if let Ok(more) = merge(&head, Some(&all), &stored, state, self.now()) {
+            let stored = Vec::from_iter(known_checkpoint(self.directory.dir()));
+            if let Ok(more) = merge(&head, Some(&all), &stored, state, self.directory.now()) {
                 all = more;
             }
-            let has_moved = self.ledger.view().is_ok_and(|now| now.head != view.head);
+            let has_moved = self
+                .directory
+                .ledger
+                .view()
+                .is_ok_and(|now| now.head != view.head);
             (has_majority(&all, state) || has_moved).then_some(())
         });
         all
@@ -212,7 +225,7 @@ impl Node {
 }
 
 /// Returns whether members that can run a server have more than half of the weight. A passkey signs no checkpoints.
-pub(super) fn can_be_cosigned(state: &State) -> bool {
+pub(in crate::node) fn can_be_cosigned(state: &State) -> bool {
     let members = state.members.iter().map(|(_, member)| member);
     let able = members.filter(|member| member.machine_key.is_some());
     able.map(|member| member.weight.get()).sum::<u64>() * 2 > state.members.total_weight()
@@ -273,7 +286,7 @@ impl CheckpointKeeper {
     #[must_use]
     pub fn for_cluster_node(node: &Node) -> Self {
         Self {
-            node_started_at: Some(node.now()),
+            node_started_at: Some(node.directory.now()),
             ..Self::default()
         }
     }
@@ -281,7 +294,7 @@ impl CheckpointKeeper {
     /// Records the state after a change of members, and keeps the checkpoints that cover it. While nothing changes,
     /// this only reads the metadata of a few files.
     pub fn step(&mut self, node: &Node) -> Result<(), NodeError> {
-        let Some(view) = node.ledger.last_view() else {
+        let Some(view) = node.directory.ledger.last_view() else {
             return Ok(());
         };
         if self.head != Some(view.head) {
@@ -305,14 +318,14 @@ impl CheckpointKeeper {
             };
         };
 
-        let stored = stamp(&CHECKPOINT.path(node.dir()));
+        let stored = stamp(&CHECKPOINT.path(node.directory.dir()));
         if stored != self.offered {
             self.offered = stored;
-            if let Some(checkpoint) = known_checkpoint(node.dir())
+            if let Some(checkpoint) = known_checkpoint(node.directory.dir())
                 && checkpoint.head().origin == view.tree_head().origin
                 && (record..=view.head.seq).contains(&checkpoint.head().tree.size)
             {
-                change.keep(&checkpoint, node.dir(), &view.state)?;
+                change.keep(&checkpoint, node.directory.dir(), &view.state)?;
             }
         }
         Ok(())
@@ -321,10 +334,10 @@ impl CheckpointKeeper {
     fn record_as_host(&mut self, node: &Node, view: &LedgerView) -> Result<(), NodeError> {
         // A host that has just started may have been restored, and must not write by itself.
         if node.is_host()
-            && has_replicas(node.dir())
-            && node.phase(&view.state) == Phase::Running
+            && has_replicas(node.directory.dir())
+            && node.writer.phase(&view.state) == Phase::Running
             && node.check_writable().is_ok()
-            && node.ledger.view()?.head == view.head
+            && node.directory.ledger.view()?.head == view.head
         {
             self.submitted_at = Some(view.head);
             node.submit(&[Command::RecordState])?;
@@ -340,7 +353,7 @@ impl CheckpointKeeper {
         view: &LedgerView,
         is_new_change: bool,
     ) -> Result<(), NodeError> {
-        let Some(status) = node.cluster_status().transpose()? else {
+        let Some(status) = node.directory.cluster_status().transpose()? else {
             return Ok(());
         };
         let nodes = status.nodes;
@@ -357,9 +370,11 @@ impl CheckpointKeeper {
             false => nodes.check_upgrade(&view.state).is_ok(),
         };
         // A node that is catching up may have yet to fetch the record. No quorum attests its head then.
-        let is_attested =
-            || known_checkpoint(node.dir()).is_some_and(|known| *known.head() == view.tree_head());
-        if can_decide && is_attested() && node.ledger.view()?.head == view.head {
+        let is_attested = || {
+            known_checkpoint(node.directory.dir())
+                .is_some_and(|known| *known.head() == view.tree_head())
+        };
+        if can_decide && is_attested() && node.directory.ledger.view()?.head == view.head {
             node.submit(&[Command::RecordState])?;
             self.submitted_at = Some(view.head);
         }
@@ -379,7 +394,7 @@ impl CheckpointKeeper {
 
         if let (Some(change), None) = (change, self.record) {
             let first = self.head.map_or(change.entry, |head| head.seq) + 1;
-            for raw in node.files().range(first, view.head.seq)? {
+            for raw in node.directory.files().range(first, view.head.seq)? {
                 if let Ok(line) = Line::decode(&raw?)
                     && line.operation == "state_recorded"
                 {

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::{ConfirmationProgress, Original};
-use crate::node::{Node, NodeError};
+use crate::node::NodeError;
+use crate::node::confirmations::identity::Original;
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::StopConfirmer;
 use crate::protocol::leases::{ListedReplica, SILENT_REPLICA, Start, Stop, Stored};
 use crate::store::leases::MAX_LEASES;
 use althing::State;
 use althing::authorization::Authorizer;
 use althing::internal::confirmation::PointCount;
 
-impl Node {
+impl StopConfirmer {
     /// Counts the leases for each stop, and signs the confirmations. Adds the counted leases to `kept`, and
     /// returns whether any of them is still running.
     pub(super) fn confirm_stops(
@@ -27,7 +29,7 @@ impl Node {
         if progress.is_off {
             return Ok(false);
         }
-        if self.is_cache {
+        if self.directory.is_cache {
             self.enrol_database(&authorizer.view().state, progress)?;
         }
 
@@ -35,6 +37,7 @@ impl Node {
         // members.
         if let Some(former) = progress.member
             && self
+                .directory
                 .own_member(authorizer.state())
                 .is_some_and(|member| member != former)
         {
@@ -53,9 +56,9 @@ impl Node {
             let measured = known.get(&stop.proposal).filter(|(at, _)| *at == stop.at);
             let start = measured.map(|(_, start)| *start).unwrap_or_else(|| {
                 let needs_clock = stop.entry.is_some() && !counted(stop.start(None)).is_empty();
-                let measure = || *offset.get_or_insert_with(|| self.clock_offset());
+                let measure = || *offset.get_or_insert_with(|| self.peers.clock_offset());
                 stop.start(needs_clock.then(measure).flatten())
-                    .seen_at(self.now())
+                    .seen_at(self.directory.now())
             });
 
             if start.is_measured || start.is_misdated {
@@ -71,8 +74,8 @@ impl Node {
         }
 
         // A server may get its first lease while it is cut off from its peers, so it enrols in advance.
-        let must_enrol =
-            self.server.is_some() || leases.iter().any(|stored| stored.lease.end.is_none());
+        let must_enrol = self.directory.server.get().is_some()
+            || leases.iter().any(|stored| stored.lease.end.is_none());
         let has_work = must_enrol
             || progress.key.is_some()
             || progress.original == Original::Gone

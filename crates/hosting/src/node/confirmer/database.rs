@@ -5,45 +5,21 @@
 //! So every database machine that has the member's key enrols the same id, and that id never reports. A machine that has
 //! begun to follow a host is an ordinary replica, and reports for itself.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 
 use uuid::Uuid;
 
-use super::identity::id_from;
-use super::returning::ids_from;
-use super::{ConfirmationProgress, ConfirmationSigner};
-use crate::node::{EnforcementPoints, Node, NodeError, Replication};
+use crate::node::confirmations::identity::{first_database_id, is_database_id};
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::ConfirmationSigner;
+use crate::node::confirmer::StopConfirmer;
+use crate::node::{EnforcementPoints, NodeError, Replication};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
+use althing::State;
 use althing::authorization::Role;
 use althing::internal::confirmation::Confirmation;
 use althing::internal::side_files::CONFIRMING;
-use althing::{LedgerId, NodeId, State};
-
-fn first_database_id(ledger: LedgerId) -> Uuid {
-    id_from(&format!("database {ledger}"))
-}
-
-pub(super) fn is_database_id(id: Uuid, ledger: LedgerId) -> bool {
-    ids_from(first_database_id(ledger)).any(|candidate| candidate == id)
-}
-
-/// The members whose machines on a database have enrolled. Of one installation's `enrolments`, the last counts.
-pub(in crate::node) fn enrolled_on_databases(
-    enrolments: &[Confirmation],
-    state: &State,
-) -> BTreeSet<NodeId> {
-    let latest: BTreeMap<_, _> = enrolments
-        .iter()
-        .map(|it| ((it.member, it.installation), it.since))
-        .collect();
-    latest
-        .into_iter()
-        .filter(|((_, id), since)| since.is_some() && is_database_id(*id, state.ledger))
-        .map(|((member, _), _)| member)
-        .collect()
-}
 
 /// Notes that the installation in `dir` moves into a database after `entries` entries, so that the receipts of earlier
 /// stops stay complete.
@@ -58,8 +34,12 @@ pub fn note_move_to_database(dir: &Path, entries: u64) -> io::Result<()> {
 impl EnforcementPoints<'_> {
     /// The id of this member's machines on a database, if the ledger has left the database and that id is not retired.
     pub fn unretired_database(&self) -> Result<Option<Uuid>, NodeError> {
-        let state = &self.node.ledger.view()?.state;
-        let Some(signer) = self.node.signer(state, &self.node.progress()?) else {
+        let state = &self.node.directory.ledger.view()?.state;
+        let Some(signer) = self
+            .node
+            .confirmer
+            .signer(state, &self.node.confirmations.progress()?)
+        else {
             return Ok(None);
         };
         let mut enrolments = signer.ever_signed(ENROLMENTS).into_iter();
@@ -76,23 +56,10 @@ impl EnforcementPoints<'_> {
     }
 }
 
-impl Node {
+impl StopConfirmer {
     /// Returns whether this machine gets its entries from a database, and not from a host.
-    pub(in crate::node) fn is_on_database(&self) -> bool {
-        self.is_cache && self.role() != Role::Replica
-    }
-
-    /// The members who are known to have machines on a database.
-    pub(in crate::node) fn members_on_databases(
-        &self,
-        enrolments: &[Confirmation],
-        state: &State,
-    ) -> BTreeSet<NodeId> {
-        let mut members = enrolled_on_databases(enrolments, state);
-        if self.is_cache && self.is_host() {
-            members.insert(state.host.node);
-        }
-        members
+    pub(super) fn is_on_database(&self) -> bool {
+        self.directory.is_cache && self.directory.role() != Role::Replica
     }
 
     /// Enrols the database's machines, unless they are enrolled under the member's current key. If one of them is still
@@ -102,15 +69,15 @@ impl Node {
         state: &State,
         progress: &mut ConfirmationProgress,
     ) -> io::Result<()> {
-        let Some(member) = self.own_member(state) else {
+        let Some(member) = self.directory.own_member(state) else {
             return Ok(());
         };
         let mut signer = ConfirmationSigner {
-            node: self,
+            confirmer: self,
             state,
             member,
             installation: first_database_id(state.ledger),
-            store: ConfirmationStore::open(self.dir()),
+            store: ConfirmationStore::open(self.directory.dir()),
         };
         let id = signer.unretired_id();
         // That a replica is still in use says nothing about the database.

@@ -4,8 +4,9 @@ use std::io;
 
 use uuid::Uuid;
 
-use super::ConfirmationProgress;
-use crate::node::{EnforcementPoints, Node, NodeError};
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::StopConfirmer;
+use crate::node::{EnforcementPoints, NodeError};
 use crate::protocol::leases::Stored;
 use crate::store::leases;
 use althing::internal::side_files::LEASES;
@@ -42,12 +43,15 @@ impl EnforcementPoints<'_> {
     /// has not arrived here. Call [`confirm`](Self::confirm) first, which records the starts.
     pub fn record_sightings(&self) -> Result<(), NodeError> {
         let node = self.node;
-        if node.options.is_offline || !LEASES.exists(node.dir()) {
+        if node.directory.options.is_offline || !LEASES.exists(node.directory.dir()) {
             return Ok(());
         }
-        node.change_progress(|progress| {
-            let authorizer = node.ledger.authorizer()?;
-            for stored in leases::load(node.dir(), authorizer.now().min(node.now()))? {
+        node.confirmations.change_progress(|progress| {
+            let authorizer = node.directory.ledger.authorizer()?;
+            for stored in leases::load(
+                node.directory.dir(),
+                authorizer.now().min(node.directory.now()),
+            )? {
                 let lease = &stored.lease;
                 let last_recorded = progress.sighted.get(&lease.id).unwrap_or(&lease.started_at);
                 if progress.recorded.contains_key(&lease.id)
@@ -58,12 +62,12 @@ impl EnforcementPoints<'_> {
                     progress.unrecorded.push(sighting);
                 }
             }
-            node.record_events(progress)
+            node.confirmer.record_events(progress)
         })
     }
 }
 
-impl Node {
+impl StopConfirmer {
     /// Appends the queued events.
     pub(super) fn record_events(
         &self,
@@ -71,7 +75,7 @@ impl Node {
     ) -> Result<(), NodeError> {
         if !progress.unrecorded.is_empty() {
             let failed = |error: &dyn ToString| io::Error::other(error.to_string());
-            let records = Records::open(&self.ledger).map_err(|error| failed(&error))?;
+            let records = Records::open(&self.directory.ledger).map_err(|error| failed(&error))?;
             let appended = records.append_events(progress.unrecorded.clone());
             appended.map_err(|error| failed(&error))?;
             progress.unrecorded.clear();

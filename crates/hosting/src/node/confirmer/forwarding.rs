@@ -7,9 +7,11 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::{ConfirmationProgress, Identity};
-use crate::node::gossip::TIMEOUT;
-use crate::node::{Node, NodeError};
+use crate::node::NodeError;
+use crate::node::confirmations::identity::Identity;
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::StopConfirmer;
+use crate::node::timeouts::PEER_TIMEOUT;
 use crate::protocol::leases::{Lease, ListedReplica, ReplicaReport, Stop, Stored};
 use althing::authorization::Fault;
 use althing::internal::side_files::HOST_TOKEN;
@@ -17,7 +19,7 @@ use althing::internal::side_files::HOST_TOKEN;
 /// The maximum number of leases that a server accepts in one request.
 const BATCH: usize = 100;
 
-impl Node {
+impl StopConfirmer {
     /// Sends the leases, and a report that it enforces `stops`. Adds the leases that the server lacked to
     /// `unsent`, and returns whether another round should follow soon.
     pub(super) fn forward_leases(
@@ -29,14 +31,14 @@ impl Node {
         unsent: &mut BTreeSet<Uuid>,
     ) -> Result<bool, NodeError> {
         // A member's installation that lacks its new key must not have its points counted as the host's.
-        let is_fleet = progress.key.is_none() || HOST_TOKEN.exists(self.dir());
-        if !is_fleet || self.local().has(Fault::Moved) {
+        let is_fleet = progress.key.is_none() || HOST_TOKEN.exists(self.directory.dir());
+        if !is_fleet || self.directory.local().has(Fault::Moved) {
             return Ok(false);
         }
-        let Some((_, server)) = self.upstream(TIMEOUT) else {
+        let Some((_, server)) = self.peers.upstream(PEER_TIMEOUT) else {
             return Ok(false);
         };
-        let Some(Identity { id, .. }) = Identity::adopt(self.dir(), progress) else {
+        let Some(Identity { id, .. }) = Identity::adopt(self.directory.dir(), progress) else {
             return Ok(false);
         };
 
@@ -56,7 +58,7 @@ impl Node {
                 .collect(),
         };
 
-        let send = |batch, report| server.hold(batch, report, self.ledger.now());
+        let send = |batch, report| server.hold(batch, report, self.directory.ledger.now());
         // A request that fails may still have arrived, so no lease is sent until the server replies again.
         if progress.cut_off_at.is_some() {
             send(&[], None)?;
@@ -68,7 +70,7 @@ impl Node {
         let last = (batches.next_back().unwrap_or_default(), Some(&report));
         for (batch, report) in batches.map(|batch| (batch, None)).chain([last]) {
             if let Err(error) = send(batch, report) {
-                progress.cut_off_at = Some(self.ledger.now());
+                progress.cut_off_at = Some(self.directory.ledger.now());
                 return Err(error.into());
             }
         }

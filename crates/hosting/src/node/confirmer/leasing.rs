@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use serde::Serialize;
 use uuid::Uuid;
 
-use super::NodeError;
-use super::parts::EnforcementPoints;
 use crate::changes::Changes;
+use crate::node::NodeError;
+use crate::node::facades::EnforcementPoints;
 use crate::protocol::leases::{
     KILLED, Lease, LeaseToken, Point, Stop, Stored, WaitingWrapper, Work,
 };
@@ -98,16 +98,16 @@ impl EnforcementPoints<'_> {
         clocks: Option<(Timestamp, Timestamp)>,
     ) -> Result<(), NodeError> {
         // The point has to keep the lease for the installation that has taken this one's place.
-        self.node.check_not_moved()?;
+        self.node.writer.check_not_moved()?;
         let offset = clocks.map_or(0, |(theirs, own)| difference(own, theirs));
-        let now = self.node.ledger.now();
+        let now = self.node.directory.ledger.now();
         let last_seen = lease
             .last_seen
             .take()
             .map(|at| shifted(at, offset).min(now));
         let is_killed = lease.end.as_ref().is_some_and(|end| end.cause == KILLED);
 
-        let file = leases::known(self.node.dir(), lease.id);
+        let file = leases::known(self.node.directory.dir(), lease.id);
         let known = file.as_ref().map(|file| &file.lease);
         if let Some(known) = known {
             (lease.started_at, lease.entry) = (known.started_at, known.entry);
@@ -117,18 +117,18 @@ impl EnforcementPoints<'_> {
             // A wrapper of 0.1.3 reports a killed predecessor in this way, perhaps months after the operator has cleared
             // its lease.
             return Ok(());
-        } else if self.node.confirming.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
+        } else if self.node.confirmer.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
             let message = "this installation has too many leases; run `althing leases`";
             return Err(io::Error::other(message).into());
         } else {
             lease.started_at = shifted(lease.started_at, offset);
-            self.node.begin_confirming();
+            self.node.confirmations.begin_confirming();
         }
 
         if let Some(mut end) = lease.end.take() {
             if end.is_inferred() {
                 lease.last_seen =
-                    last_seen.or_else(|| leases::renewed_at(self.node.dir(), lease.id));
+                    last_seen.or_else(|| leases::renewed_at(self.node.directory.dir(), lease.id));
             }
             end.at = shifted(end.at, offset).min(now);
             // A replica has worked out from its own records which stop their calls count for.
@@ -144,7 +144,7 @@ impl EnforcementPoints<'_> {
             lease.end = Some(end);
         }
         Ok(leases::store(
-            self.node.dir(),
+            self.node.directory.dir(),
             &lease,
             file.as_ref(),
             last_seen.unwrap_or(now),
@@ -154,15 +154,15 @@ impl EnforcementPoints<'_> {
     /// Renews the leases whose `renewed_with` is `set`.
     pub fn renew_together(&self, set: Uuid) -> Result<(), NodeError> {
         Ok(leases::renew_together(
-            self.node.dir(),
+            self.node.directory.dir(),
             set,
-            self.node.ledger.now(),
+            self.node.directory.ledger.now(),
         )?)
     }
 
     /// Notes that the Python package was just told yes, so that the first report on a stop waits for its leases.
     pub fn note_python_yes(&self) -> io::Result<()> {
-        leases::note_python_yes(self.node.dir(), self.node.ledger.now())
+        leases::note_python_yes(self.node.directory.dir(), self.node.directory.ledger.now())
     }
 
     /// The points that have not ended: the lost ones first, then by subject and age.
@@ -175,7 +175,8 @@ impl EnforcementPoints<'_> {
         &self,
         is_meant: impl Fn(Uuid) -> bool,
     ) -> Result<Vec<OpenLease>, NodeError> {
-        let stored = leases::load(self.node.dir(), self.node.ledger.now())?.into_iter();
+        let stored =
+            leases::load(self.node.directory.dir(), self.node.directory.ledger.now())?.into_iter();
         let open = stored.filter(|stored| stored.lease.end.is_none() && is_meant(stored.lease.id));
         let mut open: Vec<_> = open.map(OpenLease::of).collect();
         open.sort_by_cached_key(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
@@ -184,33 +185,37 @@ impl EnforcementPoints<'_> {
 
     /// Ends the lost leases whose ids `is_meant` accepts, and returns their number.
     pub fn clear_leases(&self, is_meant: impl Fn(&str) -> bool) -> Result<usize, NodeError> {
-        let mut lost = leases::load(self.node.dir(), self.node.ledger.now())?;
+        let mut lost = leases::load(self.node.directory.dir(), self.node.directory.ledger.now())?;
         lost.retain(|stored| stored.is_lost && is_meant(&stored.lease.id.to_string()));
         for stored in &lost {
-            leases::clear(self.node.dir(), stored, self.node.ledger.now())?;
+            leases::clear(
+                self.node.directory.dir(),
+                stored,
+                self.node.directory.ledger.now(),
+            )?;
         }
         Ok(lost.len())
     }
 
     /// The work that runs here, and the last lease of each grant and limits that is still kept.
     pub fn work(&self, authorizer: &Authorizer) -> Result<Vec<Work>, NodeError> {
-        let stored = leases::load(self.node.dir(), self.node.ledger.now())?;
+        let stored = leases::load(self.node.directory.dir(), self.node.directory.ledger.now())?;
         Ok(Work::among(&stored, authorizer))
     }
 
     /// Returns whether this installation has so many leases that it refuses new ones.
     pub fn is_full(&self) -> Result<bool, NodeError> {
         // Counting the names is much quicker than reading the files.
-        if leases::ids(self.node.dir())?.len() < MAX_LEASES {
+        if leases::ids(self.node.directory.dir())?.len() < MAX_LEASES {
             return Ok(false);
         }
-        let all = leases::load(self.node.dir(), self.node.ledger.now())?;
+        let all = leases::load(self.node.directory.dir(), self.node.directory.ledger.now())?;
         Ok(all.iter().filter(|stored| !stored.notes.is_past).count() >= MAX_LEASES)
     }
 
     /// Ends the outage of a lease, because the operator no longer needs its work.
     pub fn resolve_lease(&self, id: Uuid) -> Result<(), NodeError> {
-        Ok(leases::resolve(self.node.dir(), id)?)
+        Ok(leases::resolve(self.node.directory.dir(), id)?)
     }
 
     /// Stores the token with which a client has sent its own leases.
@@ -218,14 +223,14 @@ impl EnforcementPoints<'_> {
         // A replica forwards leases without their terms, and its models don't depend on its token.
         let depends_on_token = |lease: &&Lease| lease.end.is_none() && lease.term_ms.is_some();
         for lease in sent.iter().filter(depends_on_token) {
-            leases::note_token(self.node.dir(), lease.id, token)?;
+            leases::note_token(self.node.directory.dir(), lease.id, token)?;
         }
         Ok(())
     }
 
     /// Returns whether a recent stop counts a lease that has missed two renewals, and that expires by `until`.
     pub fn awaits_expiry(&self, until: Timestamp) -> Result<bool, NodeError> {
-        let authorizer = self.node.ledger.authorizer()?;
+        let authorizer = self.node.directory.ledger.authorizer()?;
         let now = authorizer.now();
         let stops = Stop::recent(&authorizer);
         let is_awaited = |lease: &Lease| {
@@ -239,20 +244,20 @@ impl EnforcementPoints<'_> {
                     .iter()
                     .any(|stop| stop.applies_to(lease, stop.start(None), &authorizer))
         };
-        let stored = leases::load(self.node.dir(), now)?;
+        let stored = leases::load(self.node.directory.dir(), now)?;
         Ok(stored.iter().any(|stored| is_awaited(&stored.lease)))
     }
 
     /// Returns whether an enforcement point has ever worked under this installation.
     #[must_use]
     pub fn has_run_models(&self) -> bool {
-        LEASES.exists(self.node.dir())
+        LEASES.exists(self.node.directory.dir())
     }
 
     /// Returns whether a server runs in this directory, and so confirms stops when no wrapper is left.
     #[must_use]
     pub fn has_server(&self) -> bool {
-        self.node.is_served()
+        self.node.directory.is_served()
     }
 
     /// Returns whether this is a replica without a server, which confirms stops only while a command runs.
@@ -263,7 +268,7 @@ impl EnforcementPoints<'_> {
 
     /// Counts one denied start. At most once a minute for each subject, returns the number to record.
     pub fn count_denied_start(&self, subject: &Subject, at: Timestamp) -> io::Result<Option<u64>> {
-        denied_starts::count(self.node.dir(), subject, at)
+        denied_starts::count(self.node.directory.dir(), subject, at)
     }
 
     /// Stores that the wrapper `id` waits, or has stopped waiting.
@@ -273,24 +278,24 @@ impl EnforcementPoints<'_> {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, message).into());
         }
         Ok(denied_starts::note(
-            self.node.dir(),
+            self.node.directory.dir(),
             id,
             wrapper,
-            self.node.ledger.now(),
+            self.node.directory.ledger.now(),
         )?)
     }
 
     /// The wrappers that wait to start their commands.
     pub fn waiting(&self) -> Result<Vec<WaitingWrapper>, NodeError> {
         Ok(denied_starts::waiting(
-            self.node.dir(),
-            self.node.ledger.now(),
+            self.node.directory.dir(),
+            self.node.directory.ledger.now(),
         )?)
     }
 
     /// A way to wait until an answer may have changed.
     #[must_use]
     pub fn changes(&self) -> Changes {
-        Changes::of(self.node.dir())
+        Changes::of(self.node.directory.dir())
     }
 }

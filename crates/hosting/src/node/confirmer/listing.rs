@@ -7,9 +7,11 @@ use std::collections::BTreeSet;
 
 use uuid::Uuid;
 
-use super::{ConfirmationProgress, Identity};
 use crate::error::CopyError;
-use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
+use crate::node::confirmations::identity::Identity;
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::StopConfirmer;
+use crate::node::{EnforcementPoints, NodeError, SyncOptions};
 use crate::protocol::leases::{Stop, UNLISTED};
 use crate::protocol::role::Reason;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
@@ -42,7 +44,7 @@ impl EnforcementPoints<'_> {
         if node.role() != Role::Replica {
             return Ok(());
         }
-        match node.get_listed() {
+        match node.confirmer.get_listed() {
             Err(_) if node.authorizer()?.health().override_until().is_some() => Ok(()),
             outcome => outcome,
         }
@@ -52,34 +54,45 @@ impl EnforcementPoints<'_> {
     #[must_use]
     pub fn stays_retired(&self, state: &State) -> bool {
         let node = self.node;
-        let is_retired = |progress| node.is_retired(&progress);
+        let is_retired = |progress| node.confirmer.is_retired(&progress);
         node.own_member(state).is_none()
-            && !HOST_TOKEN.exists(node.dir())
-            && node.progress().is_ok_and(is_retired)
+            && !HOST_TOKEN.exists(node.directory.dir())
+            && node.confirmations.progress().is_ok_and(is_retired)
     }
 
     /// The id under which the member's other machines list this one, if it has enrolled or has run a model.
     #[must_use]
     pub fn own_id(&self) -> Option<Uuid> {
         let node = self.node;
-        let progress = node.progress().ok().filter(|_| !node.is_on_database())?;
-        let is_listed = self.has_run_models() || node.own_enrolment(&progress).is_some();
-        node.installation_id().filter(|_| is_listed)
+        let progress = node
+            .confirmations
+            .progress()
+            .ok()
+            .filter(|_| !node.confirmer.is_on_database())?;
+        let is_listed = self.has_run_models() || node.confirmer.own_enrolment(&progress).is_some();
+        node.confirmations.installation_id().filter(|_| is_listed)
     }
 }
 
-impl Node {
+impl StopConfirmer {
     fn get_listed(&self) -> Result<(), NodeError> {
-        let is_first = !LEASES.exists(self.dir());
+        let is_first = !LEASES.exists(self.directory.dir());
         // Unreadable progress must not stop approved models. With confirmations off, nothing enrols.
-        let progress = self.progress().ok().filter(|progress| !progress.is_off);
+        let progress = self
+            .confirmations
+            .progress()
+            .ok()
+            .filter(|progress| !progress.is_off);
         if let Some(progress) = progress.filter(|progress| progress.key.is_some()) {
-            let has_key = self.own_member(&self.ledger.view()?.state).is_some();
+            let has_key = self
+                .directory
+                .own_member(&self.directory.ledger.view()?.state)
+                .is_some();
             if has_key && self.is_retired(&progress) {
                 return self.return_from_retirement();
             }
             // With a token instead of the key, it is listed by its reports.
-            if !has_key && !HOST_TOKEN.exists(self.dir()) {
+            if !has_key && !HOST_TOKEN.exists(self.directory.dir()) {
                 self.check_listed_without_key(&progress, is_first)?;
             }
         }
@@ -100,7 +113,7 @@ impl Node {
                 "this machine was retired, and can't reach the group to say that it runs models again",
             ));
         }
-        self.change_progress(|progress| {
+        self.confirmations.change_progress(|progress| {
             progress.is_returning = false;
             Ok(())
         })
@@ -114,8 +127,8 @@ impl Node {
         is_first: bool,
     ) -> Result<(), NodeError> {
         // It has no peers, so only the server that it follows can tell it of a retirement.
-        if !self.options.is_offline {
-            self.gossip(false);
+        if !self.directory.options.is_offline {
+            self.peers.gossip(false);
         }
         if self.is_retired(progress) {
             return Err(NO_KEY.because(
@@ -135,19 +148,19 @@ impl Node {
     /// Local failures are ignored here, because a full disk must not stop approved models. The wrapper then warns that
     /// it has no lease.
     fn introduce(&self) -> bool {
-        if self.options.is_offline {
+        if self.directory.options.is_offline {
             return false;
         }
         let _ = self.enrol();
-        if !self.gossip(false) {
+        if !self.peers.gossip(false) {
             return false;
         }
 
-        let reported = self.change_progress(|progress| {
-            let stops = Stop::recent(&self.ledger.authorizer()?);
+        let reported = self.confirmations.change_progress(|progress| {
+            let stops = Stop::recent(&self.directory.ledger.authorizer()?);
             self.forward_leases(&stops, &[], &[], progress, &mut BTreeSet::new())?;
             // From now on the server waits for this replica, which reports only if it has this directory.
-            Ok(create_dir(&LEASES.path(self.dir()))?)
+            Ok(create_dir(&LEASES.path(self.directory.dir()))?)
         });
         if let Err(NodeError::Copy(CopyError::Host(error))) = reported
             && !error.is_refusal()
@@ -157,7 +170,7 @@ impl Node {
 
         // A stop from before the listing may have been confirmed without this machine, so it has to be known here
         // before anything starts. A peer has just supplied its entries, in case the host is down.
-        let _ = self.sync_with(SyncOptions::BRIEF);
+        let _ = self.syncer.sync_with(SyncOptions::BRIEF);
         true
     }
 
@@ -169,21 +182,17 @@ impl Node {
 
     /// This installation's enrolment, or the retirement that has replaced it.
     fn own_enrolment(&self, progress: &ConfirmationProgress) -> Option<Confirmation> {
-        let id = Identity::of(self.dir(), progress)?.id;
-        let store = ConfirmationStore::open(self.dir());
+        let id = Identity::of(self.directory.dir(), progress)?.id;
+        let store = ConfirmationStore::open(self.directory.dir());
         let names = store.names_by(progress.member?, ENROLMENTS);
         let mut all = names.filter_map(|name| Some(store.read(name)?.content().clone()));
         all.find(|enrolment| enrolment.installation == id)
     }
 
-    pub(in crate::node) fn installation_id(&self) -> Option<Uuid> {
-        Some(Identity::of(self.dir(), &self.progress().ok()?)?.id)
-    }
-
     /// Signs this installation's enrolment, if it has a member's key.
-    fn enrol(&self) -> Result<(), NodeError> {
-        self.change_progress(|progress| {
-            let authorizer = self.ledger.authorizer()?;
+    pub(super) fn enrol(&self) -> Result<(), NodeError> {
+        self.confirmations.change_progress(|progress| {
+            let authorizer = self.directory.ledger.authorizer()?;
             if !progress.is_off
                 && let Some(mut signer) = self.signer(authorizer.state(), progress)
             {

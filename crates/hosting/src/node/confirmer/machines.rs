@@ -7,10 +7,12 @@ use std::io;
 use serde::Serialize;
 use uuid::Uuid;
 
-use super::database::is_database_id;
-use super::identity::id_from;
-use super::{ConfirmationProgress, ConfirmationSigner};
-use crate::node::{EnforcementPoints, Node, NodeError};
+use crate::node::confirmations::identity::id_from;
+use crate::node::confirmations::identity::is_database_id;
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::ConfirmationSigner;
+use crate::node::confirmer::StopConfirmer;
+use crate::node::{EnforcementPoints, NodeError};
 use crate::protocol::leases::{Lease, ListedReplica, Point, ReplicaReport, SILENT_REPLICA, Stop};
 use crate::protocol::role::Reason;
 use crate::protocol::versions::{OLDEST_PEER, needs_upgrade};
@@ -64,7 +66,7 @@ impl EnforcementPoints<'_> {
         let heeds_refusal = |lease: &Lease| {
             matches!(lease.point, Point::Run | Point::Mcp)
                 && lease.term_ms.is_some()
-                && leases::known(self.node.dir(), lease.id).is_none()
+                && leases::known(self.node.directory.dir(), lease.id).is_none()
         };
         if leases.iter().any(heeds_refusal) {
             self.ensure_listed()?;
@@ -77,7 +79,7 @@ impl EnforcementPoints<'_> {
         let Some(report) = report else {
             return Ok(());
         };
-        let dir = self.node.dir();
+        let dir = self.node.directory.dir();
         listed_replicas::update(dir, report.id, |replica| {
             describe(replica, client, leases);
             replica.outdated_version = None;
@@ -113,8 +115,8 @@ impl EnforcementPoints<'_> {
             None => (leases.first()).map(|lease| id_without_report(client, &lease.machine)),
         };
         if let Some(id) = id {
-            self.node.begin_confirming();
-            listed_replicas::update(self.node.dir(), id, |replica| {
+            self.node.confirmations.begin_confirming();
+            listed_replicas::update(self.node.directory.dir(), id, |replica| {
                 describe(replica, client, leases);
                 replica.outdated_version = Some(version.to_owned());
             })?;
@@ -126,7 +128,7 @@ impl EnforcementPoints<'_> {
 
     /// The machines that have to report on this member's stops, besides this one.
     pub fn other_machines(&self) -> Result<Vec<OtherMachine>, NodeError> {
-        let authorizer = self.node.ledger.authorizer()?;
+        let authorizer = self.node.directory.ledger.authorizer()?;
         let stops = Stop::recent(&authorizer);
         let unreported = |is_awaited: &dyn Fn(&Stop) -> bool| {
             stops
@@ -137,7 +139,11 @@ impl EnforcementPoints<'_> {
         };
 
         let mut machines = Vec::new();
-        if let Some(signer) = self.node.signer(authorizer.state(), &self.node.progress()?) {
+        if let Some(signer) = self
+            .node
+            .confirmer
+            .signer(authorizer.state(), &self.node.confirmations.progress()?)
+        {
             for (id, enrolment) in signer.ever_signed(ENROLMENTS) {
                 if id == signer.installation || enrolment.since.is_none() {
                     continue;
@@ -166,7 +172,7 @@ impl EnforcementPoints<'_> {
             }
         }
 
-        for (id, replica) in listed_replicas::load(self.node.dir())? {
+        for (id, replica) in listed_replicas::load(self.node.directory.dir())? {
             if replica.retired_at.is_none() {
                 machines.push(OtherMachine {
                     id,
@@ -185,7 +191,7 @@ impl EnforcementPoints<'_> {
 
     /// The installations that this one was restored from, and that still have to report on every stop.
     pub fn unretired_originals(&self) -> Result<Vec<Uuid>, NodeError> {
-        let originals = self.node.progress()?.restored_from;
+        let originals = self.node.confirmations.progress()?.restored_from;
         if originals.is_empty() {
             return Ok(Vec::new());
         }
@@ -195,17 +201,21 @@ impl EnforcementPoints<'_> {
 
     /// Declares that another of the member's machines is gone, together with everything that it ran.
     pub fn retire(&self, machine: Uuid) -> Result<(), NodeError> {
-        let authorizer = self.node.ledger.authorizer()?;
-        if listed_replicas::get(self.node.dir(), machine)?.is_some() {
+        let authorizer = self.node.directory.ledger.authorizer()?;
+        if listed_replicas::get(self.node.directory.dir(), machine)?.is_some() {
             let retire = |replica: &mut ListedReplica| replica.retired_at = Some(authorizer.now());
-            return Ok(listed_replicas::update(self.node.dir(), machine, retire)?);
+            return Ok(listed_replicas::update(
+                self.node.directory.dir(),
+                machine,
+                retire,
+            )?);
         }
-        self.node.change_progress(
-            |progress| match self.node.signer(authorizer.state(), progress) {
+        self.node.confirmations.change_progress(|progress| {
+            match self.node.confirmer.signer(authorizer.state(), progress) {
                 Some(mut signer) => Ok(signer.retire(machine, &authorizer, progress)?),
                 None => Ok(()),
-            },
-        )
+            }
+        })
     }
 }
 
@@ -275,19 +285,19 @@ impl ConfirmationSigner<'_> {
     }
 }
 
-impl Node {
+impl StopConfirmer {
     /// The listed replicas. A retired one is forgotten once no recent stop counts it.
     pub(super) fn listed_replicas(
         &self,
         authorizer: &Authorizer,
     ) -> io::Result<Vec<ListedReplica>> {
         let mut listed = Vec::new();
-        for (id, replica) in listed_replicas::load(self.dir())? {
+        for (id, replica) in listed_replicas::load(self.directory.dir())? {
             if replica
                 .retired_at
                 .is_some_and(|at| !Stop::is_recent(at, &authorizer.view().state))
             {
-                listed_replicas::remove(self.dir(), id)?;
+                listed_replicas::remove(self.directory.dir(), id)?;
             } else {
                 listed.push(replica);
             }

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use uuid::Uuid;
 
-use super::ConfirmationProgress;
-use crate::node::{Node, NodeError};
+use crate::node::NodeError;
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::StopConfirmer;
 use crate::protocol::leases::{Lease, LeaseEnd, Merger, Stop, Stored, Work};
 use crate::store::leases;
 use althing::Seconds;
@@ -15,7 +16,7 @@ use althing::authorization::Authorizer;
 /// tolerance.
 const RETENTION: u64 = 120;
 
-impl Node {
+impl StopConfirmer {
     /// Removes the leases that ended well before the ledger was last known to be complete, except those that say what
     /// has run here recently, or what is down. Those in `kept` stay as they are, and a server lacks those in `unsent`.
     pub(super) fn prune(
@@ -47,9 +48,11 @@ impl Node {
             let is_past =
                 has_ended_for(lease, lag.saturating_add(RETENTION)) && !is_kept && !is_unsent;
             match evidence.get(&lease.id) {
-                Some((work, true)) if !is_past => leases::resolve(self.dir(), work.lease.id)?,
+                Some((work, true)) if !is_past => {
+                    leases::resolve(self.directory.dir(), work.lease.id)?
+                }
                 Some((work, is_followed)) if is_past && (!notes.is_past || *is_followed) => {
-                    leases::keep_as_past(self.dir(), &work.lease, *is_followed)?;
+                    leases::keep_as_past(self.directory.dir(), &work.lease, *is_followed)?;
                 }
                 Some(_) => {}
                 None if is_past => removed.push(lease),
@@ -63,7 +66,7 @@ impl Node {
             if is_lasting && has_ended_for(lease, RETENTION) {
                 let named = lease.with_named_context(authorizer.state());
                 if named.context != lease.context {
-                    leases::replace_context(self.dir(), &named)?;
+                    leases::replace_context(self.directory.dir(), &named)?;
                 }
             }
         }
@@ -72,7 +75,7 @@ impl Node {
         // The two are merged separately, so that a server is not sent what it already has.
         for waiting in [waiting_for_host, waiting_for_server] {
             for Merger { parts, merged } in Merger::among(&waiting, &stops, Uuid::new_v4) {
-                leases::store_merged(self.dir(), &merged)?;
+                leases::store_merged(self.directory.dir(), &merged)?;
                 if parts.iter().all(|it| progress.forwarded.contains(&it.id)) {
                     progress.forwarded.insert(merged.id);
                 }
@@ -87,11 +90,11 @@ impl Node {
             .filter(|(it, _)| grants.contains(&it.lease.grant))
         {
             if let Some(sighting) = &work.sighting {
-                leases::note_first_use(self.dir(), work.lease.id, sighting.since)?;
+                leases::note_first_use(self.directory.dir(), work.lease.id, sighting.since)?;
             }
         }
         for lease in removed {
-            leases::remove(self.dir(), lease.id)?;
+            leases::remove(self.directory.dir(), lease.id)?;
             progress.forwarded.remove(&lease.id);
         }
         Ok(())

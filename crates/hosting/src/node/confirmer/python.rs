@@ -3,7 +3,8 @@
 use serde::Deserialize;
 use uuid::Uuid;
 
-use crate::node::{EnforcementPoints, Node};
+use crate::node::EnforcementPoints;
+use crate::node::confirmer::StopConfirmer;
 use crate::protocol::leases::PythonClients;
 use crate::store::leases;
 use althing::authorization::PinnedHeads;
@@ -35,12 +36,20 @@ impl EnforcementPoints<'_> {
     /// What the last round was waiting for, unless that passes by itself.
     #[must_use]
     pub fn holdup(&self) -> Option<PythonHoldup> {
-        if !self.node.progress().ok()?.first_seen.holds_back_any() {
+        if !self
+            .node
+            .confirmations
+            .progress()
+            .ok()?
+            .first_seen
+            .holds_back_any()
+        {
             return None;
         }
         let clients = self
             .node
-            .python_clients(&self.node.ledger.last_view()?.state);
+            .confirmer
+            .python_clients(&self.node.directory.ledger.last_view()?.state);
         if clients.is_server_down {
             return Some(PythonHoldup::ServerDown);
         }
@@ -48,10 +57,10 @@ impl EnforcementPoints<'_> {
     }
 }
 
-impl Node {
+impl StopConfirmer {
     pub(super) fn python_clients(&self, state: &State) -> PythonClients {
-        let dir = self.dir();
-        let state_directory = self.pinned_heads.as_ref().map(PinnedHeads::dir);
+        let dir = self.directory.dir();
+        let state_directory = self.directory.pinned_heads.as_ref().map(PinnedHeads::dir);
         let bodies = state_directory.map_or_else(Vec::new, |it| spooled_leases(it, dir));
         let requests = bodies
             .iter()
@@ -62,7 +71,7 @@ impl Node {
         PythonClients {
             yes_at: leases::python_yes_at(dir),
             server_started_at: leases::server_started_at(dir),
-            is_server_down: self.unserved_address(state).is_some(),
+            is_server_down: self.directory.unserved_address(state).is_some(),
             unsent: unsent.map(|lease| lease.subject).collect(),
         }
     }

@@ -2,7 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use super::{EnforcementPoints, Node, NodeError, SyncOptions, cosigning};
+use crate::node::confirmer::cosigning;
+use crate::node::{EnforcementPoints, Node, NodeError, SyncOptions};
 use crate::protocol::role::Reason;
 use crate::store::installation::guards::has_replicas;
 use crate::threads;
@@ -81,18 +82,19 @@ impl<'a> Receipts<'a> {
     /// Returns whether other members sign as they sync. They don't if they share this directory or its database.
     #[must_use]
     pub fn has_cosigning_replicas(&self) -> bool {
-        !self.node.is_host() || has_replicas(self.node.dir())
+        !self.node.is_host() || has_replicas(self.node.directory.dir())
     }
 
     /// Adds the signatures that the members' installations give to a checkpoint of the ledger's head. It waits a few
     /// seconds for a majority, and returns what it has by then.
     pub fn with_cosignatures(&self, checkpoint: Checkpoint) -> Result<Checkpoint, NodeError> {
-        let view = self.node.ledger.view()?;
+        let view = self.node.directory.ledger.view()?;
         if *checkpoint.head() != view.tree_head() || !cosigning::can_be_cosigned(&view.state) {
             return Ok(checkpoint);
         }
         Ok(self
             .node
+            .confirmer
             .await_majority(&view, checkpoint, cosigning::TIMEOUT))
     }
 
@@ -122,10 +124,14 @@ impl<'a> Receipts<'a> {
     /// or has no server, lacks some of its own.
     fn fetch_kept_checkpoints(&self) -> Result<Vec<Checkpoint>, NodeError> {
         let node = self.node;
-        let Some(url) = node.followed_url().filter(|_| !node.options.is_offline) else {
+        let Some(url) = node
+            .directory
+            .followed_url()
+            .filter(|_| !node.directory.options.is_offline)
+        else {
             return Ok(Vec::new());
         };
-        let server = node.settings.within(TIMEOUT).connect(&url)?;
+        let server = node.directory.settings.within(TIMEOUT).connect(&url)?;
         Ok(server.kept_checkpoints()?)
     }
 
@@ -136,7 +142,7 @@ impl<'a> Receipts<'a> {
     pub fn await_stop(&self, proposal: ProposalId) -> Result<RecordedStop<'a>, NodeError> {
         let started = Instant::now();
         let node = self.node;
-        if !node.expects_nobody() {
+        if !node.confirmer.expects_nobody() {
             threads::retry(TIMEOUT, POLL, || {
                 if !self.may_be_recorded_soon(proposal) {
                     return Some(());
@@ -198,7 +204,7 @@ impl RecordedStop<'_> {
         let points = EnforcementPoints::of(self.node);
         let remaining = TIMEOUT.saturating_sub(self.started.elapsed());
         // The receipt's state record lists the keys of this state, whatever is rotated during the wait.
-        let view = self.node.ledger.view()?;
+        let view = self.node.directory.ledger.view()?;
 
         threads::retry(remaining, POLL, || {
             if !self.expects_more() {
@@ -217,7 +223,7 @@ impl RecordedStop<'_> {
         let Ok(authorizer) = self.node.authorizer() else {
             return false;
         };
-        if self.node.options.is_offline {
+        if self.node.directory.options.is_offline {
             return false;
         }
         let points = EnforcementPoints::of(self.node);
@@ -226,13 +232,14 @@ impl RecordedStop<'_> {
             let is_recent = authorizer.now() < stop.decided_at.saturating_add(RECENT);
             let is_silent = stop.awaited().next().is_some()
                 && points.receives_confirmations(authorizer.state());
-            is_recent && (stop.is_still_running() || is_silent && !self.node.expects_nobody())
+            is_recent
+                && (stop.is_still_running() || is_silent && !self.node.confirmer.expects_nobody())
         })
     }
 }
 
 fn catch_up(node: &Node) {
-    node.forget_host_timeout();
+    node.confirmer.forget_host_timeout();
     // Anything that can't be fetched is reported as missing when the time is up.
-    let _ = node.sync_with(SyncOptions::BRIEF);
+    let _ = node.syncer.sync_with(SyncOptions::BRIEF);
 }

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use super::ConfirmationProgress;
+use crate::node::confirmations::progress::ConfirmationProgress;
 use crate::protocol::leases::{CallsAroundStops, Searched, Stop};
 use crate::store::{leases, record_tail};
 use althing::authorization::Authorizer;

@@ -3,8 +3,8 @@
 //! It stays enrolled, so the member can't confirm a stop without it. It looks like a machine that is cut off, so only the
 //! operator can retire it, and has to do that before the next stop.
 
-use super::OtherMachine;
-use super::returning::ids_from;
+use crate::node::confirmations::identity::ids_from;
+use crate::node::confirmer::OtherMachine;
 use crate::node::{EnforcementPoints, NodeError};
 use crate::store::confirmations::ENROLMENTS;
 
@@ -14,14 +14,16 @@ impl EnforcementPoints<'_> {
     /// it returns: then it was another machine.
     pub fn possible_predecessors(&self) -> Result<Vec<OtherMachine>, NodeError> {
         let node = self.node;
-        let book = node.stored_book();
+        let book = node.directory.stored_book();
         let Some(url) = book.announced_here.as_deref() else {
             return Ok(Vec::new());
         };
-        let view = node.ledger.view()?;
-        let progress = node.progress()?;
-        let Some((signer, created_at)) =
-            node.signer(&view.state, &progress).zip(progress.created_at)
+        let view = node.directory.ledger.view()?;
+        let progress = node.confirmations.progress()?;
+        let Some((signer, created_at)) = node
+            .confirmer
+            .signer(&view.state, &progress)
+            .zip(progress.created_at)
         else {
             return Ok(Vec::new());
         };

@@ -3,21 +3,15 @@
 //! A retirement is signed, and anyone can keep it. If the same id enrolled again, a receipt's maker could put the
 //! retirement in place of that enrolment, and the receipt would be complete without this machine.
 
-use std::iter::successors;
-
+use std::io;
 use uuid::Uuid;
 
-use super::identity::id_from;
-use super::{ConfirmationProgress, ConfirmationSigner};
+use crate::node::confirmations::identity::{Identity, Original, ids_from};
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::ConfirmationSigner;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::ENROLMENTS;
-use althing::internal::confirmation::MAX_INSTALLATIONS;
-
-/// `first`, and the ids that follow it with each return. They are derived, so that a crash can't lose one, and so that
-/// all machines on a database choose the same.
-pub(super) fn ids_from(first: Uuid) -> impl Iterator<Item = Uuid> {
-    successors(Some(first), |id| Some(id_from(&format!("after {id}")))).take(MAX_INSTALLATIONS + 1)
-}
+use althing::authorization::Authorizer;
 
 impl ConfirmationSigner<'_> {
     /// This installation's id or, if that is retired, the one to return under.
@@ -57,5 +51,23 @@ impl ConfirmationSigner<'_> {
             ids.push(self.installation);
         }
         ids
+    }
+}
+
+impl ConfirmationSigner<'_> {
+    /// Retires the original installation if the operator declared it gone at the restore, when nothing could be signed
+    /// yet.
+    pub(super) fn succeed_original(
+        &mut self,
+        authorizer: &Authorizer,
+        progress: &mut ConfirmationProgress,
+    ) -> io::Result<()> {
+        if let (Original::Gone, Some(original)) = (progress.original, progress.identity)
+            && original.id != self.installation
+        {
+            self.retire(original.id, authorizer, progress)?;
+        }
+        Identity::adopt(self.confirmer.directory.dir(), progress);
+        Ok(())
     }
 }

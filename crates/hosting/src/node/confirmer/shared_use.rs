@@ -6,8 +6,8 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use uuid::Uuid;
 
-use super::parts::{EnforcementPoints, Replication};
-use super::{Node, NodeError};
+use crate::node::facades::{EnforcementPoints, Replication};
+use crate::node::{Node, NodeError};
 use crate::protocol::facts::Facts;
 use crate::protocol::use_lists::{GroupUse, LocalUse, UseList};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
@@ -21,7 +21,7 @@ use althing::{NodeId, State};
 /// The lists in which the members share the grants that they use.
 #[derive(Debug, Clone, Copy)]
 pub struct UseLists<'a> {
-    pub(super) node: &'a Node,
+    pub(in crate::node) node: &'a Node,
 }
 
 impl<'a> UseLists<'a> {
@@ -40,7 +40,7 @@ impl UseLists<'_> {
 
     /// Signs a list of what was `found`, unless the last one will do. A server then takes it to its peers.
     pub fn share(&self, mut found: LocalUse) -> Result<(), NodeError> {
-        let view = self.node.ledger.view()?;
+        let view = self.node.directory.ledger.view()?;
         found.is_partial |= self.has_unseen_work(&view.state);
         self.sign(&view.state, |_| Some(found))
     }
@@ -48,7 +48,7 @@ impl UseLists<'_> {
     /// Takes back this installation's last list, if it has ever shared one. That list would otherwise pass for the
     /// whole truth for hours.
     pub fn withdraw(&self) -> Result<(), NodeError> {
-        let view = self.node.ledger.view()?;
+        let view = self.node.directory.ledger.view()?;
         self.sign(&view.state, |last| {
             let withdrawn = LocalUse::withdrawn();
             (last?.local_use() != withdrawn).then_some(withdrawn)
@@ -65,8 +65,8 @@ impl UseLists<'_> {
         let Some((member, installation)) = self.signer(state) else {
             return Ok(());
         };
-        let facts = Facts::new(state, node.now());
-        let mut store = UseListStore::open(node.dir(), facts);
+        let facts = Facts::new(state, node.directory.now());
+        let mut store = UseListStore::open(node.directory.dir(), facts);
         let own = store
             .ids()
             .find(|id| id.member == member && id.installation == installation);
@@ -79,7 +79,7 @@ impl UseLists<'_> {
             return Ok(());
         };
         let is_news = list.is_news_after(last.as_ref());
-        let signed = node.sign(member, state, list);
+        let signed = node.peers.sign(member, state, list);
         let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
         if store.admit(&signed, facts)? && is_news {
             node.peers.has_new_use_list.store(true, SeqCst);
@@ -92,27 +92,28 @@ impl UseLists<'_> {
     fn signer(&self, state: &State) -> Option<(NodeId, Uuid)> {
         let node = self.node;
         let is_in_service = node.role() != Role::Copy
-            && !node.local().has(Fault::Restored)
-            && !node.local().has(Fault::Moved);
-        if !is_in_service || !CONFIRMING.exists(node.dir()) {
+            && !node.directory.local().has(Fault::Restored)
+            && !node.directory.local().has(Fault::Moved);
+        if !is_in_service || !CONFIRMING.exists(node.directory.dir()) {
             return None;
         }
-        node.own_member(state).zip(node.installation_id())
+        node.own_member(state)
+            .zip(node.confirmations.installation_id())
     }
 
     /// Returns whether work that this installation answers for may leave no evidence in its directory. A replica with
     /// a token keeps its recorded calls to itself, and a database's machines know nothing of each other.
     fn has_unseen_work(&self, state: &State) -> bool {
         let node = self.node;
-        let roster = Roster::load(node.dir());
+        let roster = Roster::load(node.directory.dir());
         let is_followed = roster.current(state).any(|(_, member)| member.is_none());
-        let has_listed_replica = match listed_replicas::load(node.dir()) {
+        let has_listed_replica = match listed_replicas::load(node.directory.dir()) {
             Ok(listed) => listed.values().any(|it| it.retired_at.is_none()),
             Err(_) => true,
         };
         is_followed
             || has_listed_replica
-            || node.is_on_database()
+            || node.confirmer.is_on_database()
             || !EnforcementPoints::of(node).is_confirming()
     }
 
@@ -120,7 +121,10 @@ impl UseLists<'_> {
     #[must_use]
     pub fn load(&self, state: &State) -> Option<GroupUse> {
         let node = self.node;
-        let store = UseListStore::open(node.dir(), Facts::new(state, node.now()));
+        let store = UseListStore::open(
+            node.directory.dir(),
+            Facts::new(state, node.directory.now()),
+        );
         let mut lists = Vec::from_iter(store.ids().filter_map(|id| store.read(id)));
         if lists.is_empty() {
             return None;
@@ -150,7 +154,7 @@ impl UseLists<'_> {
     /// The current members' installations, each with whether it is retired. An enrolment under an earlier key counts
     /// too, because its installation may still be running.
     fn enrolments(&self, state: &State) -> BTreeMap<(NodeId, Uuid), bool> {
-        let store = ConfirmationStore::open(self.node.dir());
+        let store = ConfirmationStore::open(self.node.directory.dir());
         let mut found = BTreeMap::new();
         for (member, _) in state.members.iter() {
             let names = store.names_by(member, ENROLMENTS);

@@ -7,9 +7,9 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use uuid::Uuid;
 
-use super::ConfirmationProgress;
-use super::identity::Identity;
-use crate::node::Node;
+use crate::node::confirmations::identity::Identity;
+use crate::node::confirmations::progress::ConfirmationProgress;
+use crate::node::confirmer::StopConfirmer;
 use crate::protocol::leases::Stop;
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS, is_valid};
 use althing::authorization::{Authorizer, Fault, Role};
@@ -20,7 +20,7 @@ use althing::{Digest, NodeId, ProposalId, State, Timestamp};
 
 /// Signs one member's confirmations during one round.
 pub(super) struct ConfirmationSigner<'a> {
-    pub(super) node: &'a Node,
+    pub(super) confirmer: &'a StopConfirmer,
     pub(super) state: &'a State,
     pub(super) member: NodeId,
     pub(super) installation: Uuid,
@@ -31,7 +31,10 @@ impl ConfirmationSigner<'_> {
     /// The member's latest valid statements on a stop, by installation.
     pub(super) fn statements(&self, stop: ProposalId) -> BTreeMap<Uuid, Confirmation> {
         let names = self.store.names_by(self.member, stop);
-        let mut own = self.node.verified(&self.store, names, self.state);
+        let mut own = self
+            .confirmer
+            .confirmations
+            .verified(&self.store, names, self.state);
         own.retain(|statement| statement.member == self.member);
         own.into_iter().map(|it| (it.installation, it)).collect()
     }
@@ -42,7 +45,10 @@ impl ConfirmationSigner<'_> {
         let names = self.store.names_by(self.member, stop);
         let own = names.filter_map(|name| {
             // Those under the current key are cached.
-            let mut current = self.node.verified(&self.store, once(name), self.state);
+            let mut current =
+                self.confirmer
+                    .confirmations
+                    .verified(&self.store, once(name), self.state);
             current
                 .pop()
                 .or_else(|| Some(self.store.read(name)?.content().clone()))
@@ -68,8 +74,11 @@ impl ConfirmationSigner<'_> {
         mut content: Confirmation,
         progress: &mut ConfirmationProgress,
     ) -> io::Result<()> {
-        content.at = content.at.next().max(self.node.ledger.now());
-        let signed = self.node.sign(self.member, self.state, content.clone());
+        content.at = content.at.next().max(self.confirmer.directory.ledger.now());
+        let signed = self
+            .confirmer
+            .peers
+            .sign(self.member, self.state, content.clone());
         let signed = signed.ok_or_else(|| io::Error::other("the machine key can't sign"))?;
         if !self
             .store
@@ -79,9 +88,14 @@ impl ConfirmationSigner<'_> {
         }
 
         self.store.sync()?;
-        self.node.confirming.has_news.store(true, Relaxed);
+        self.confirmer.has_news.store(true, Relaxed);
         // An installation without records must not start a second log under its member's name.
-        let has_records = self.node.dir().join("records/ledger").exists();
+        let has_records = self
+            .confirmer
+            .directory
+            .dir()
+            .join("records/ledger")
+            .exists();
         if let Some(count) = content
             .stop
             .filter(|count| count.running > 0 || has_records)
@@ -259,14 +273,14 @@ impl ConfirmationSigner<'_> {
 
         if stop.entry.is_none() {
             // A pending stop denies from the moment at which its marker has a name, which a crash could still undo.
-            files::sync_dir(self.node.dir())?;
+            files::sync_dir(self.confirmer.directory.dir())?;
         }
         let stop = count;
         self.sign(Confirmation { stop, ..known }, progress)
     }
 }
 
-impl Node {
+impl StopConfirmer {
     /// Returns `None` if this installation must not confirm: it is a copy or one of a database's machines, and so does not
     /// know what the member's other machines run, or it is waiting after a restore, or it has moved.
     pub(super) fn signer<'a>(
@@ -274,18 +288,18 @@ impl Node {
         state: &'a State,
         progress: &ConfirmationProgress,
     ) -> Option<ConfirmationSigner<'a>> {
-        if self.is_on_database() || self.role() == Role::Copy {
+        if self.is_on_database() || self.directory.role() == Role::Copy {
             return None;
         }
-        if self.local().has(Fault::Restored) || self.local().has(Fault::Moved) {
+        if self.directory.local().has(Fault::Restored) || self.directory.local().has(Fault::Moved) {
             return None;
         }
         Some(ConfirmationSigner {
-            node: self,
+            confirmer: self,
             state,
-            member: self.own_member(state)?,
-            installation: Identity::of(self.dir(), progress)?.id,
-            store: ConfirmationStore::open(self.dir()),
+            member: self.directory.own_member(state)?,
+            installation: Identity::of(self.directory.dir(), progress)?.id,
+            store: ConfirmationStore::open(self.directory.dir()),
         })
     }
 }

@@ -3,16 +3,22 @@
 
 use std::time::{Duration, Instant};
 
-use super::submit::BRIEF;
-use super::{Node, NodeError};
+use crate::node::NodeError;
+use crate::node::directory::Directory;
+use crate::node::timeouts::BRIEF;
+use crate::protocol::role::Reason;
+use crate::store::installation::guards::has_replicas;
 use crate::time::ClockSetting;
+use crate::time::age;
 use crate::transport::connection::Connection;
+use althing::Seconds;
+use althing::internal::side_files::ATTENDANT;
 
 /// How long a reading is used. A user may sit at a prompt for much longer, while the host's clock is changed.
 const MAX_AGE: Duration = Duration::from_secs(60);
 
 /// One measurement of a server's clock.
-pub(super) struct ClockReading {
+pub(in crate::node) struct ClockReading {
     url: String,
     /// `None` if the server has not said, which asking again at once would not change.
     offset_seconds: Option<i64>,
@@ -26,9 +32,9 @@ impl ClockReading {
     }
 }
 
-impl Node {
+impl Directory {
     /// Keeps the offset in the reply that `host` has just sent.
-    pub(super) fn note_host_clock(&self, url: &str, host: &Connection) {
+    pub(in crate::node) fn note_host_clock(&self, url: &str, host: &Connection) {
         // Only a command has a breaker. Other programs may bring their own clock, whose steps would go unnoticed.
         if self.breaker().is_none() {
             return;
@@ -42,7 +48,7 @@ impl Node {
     }
 
     /// How many seconds the server at `url` is ahead of this machine, or `None` if it does not say.
-    pub(super) fn host_clock_offset(&self, url: &str) -> Result<Option<i64>, NodeError> {
+    pub(in crate::node) fn host_clock_offset(&self, url: &str) -> Result<Option<i64>, NodeError> {
         if let Some(reading) = &*self.host_clock.lock()
             && reading.is_valid(url, Instant::now())
         {
@@ -55,6 +61,40 @@ impl Node {
         }
         self.note_host_clock(url, &host);
         Ok(host.clock_offset())
+    }
+
+    /// Refuses a given time in the future, except for a rehearsal on a ledger that no other process or replica uses. An
+    /// entry with that time would close the open votes, and no entry could follow until then.
+    pub(in crate::node) fn check_given_time(&self) -> Result<(), NodeError> {
+        if !self.is_dated_ahead() {
+            return Ok(());
+        }
+        // A running server or wrapper keeps touching this file.
+        let is_served = age(&ATTENDANT.path(self.dir()))
+            .is_some_and(|age| age.as_secs() < Seconds::MINUTE.get());
+        if self.is_host() && !is_served && !has_replicas(self.dir()) {
+            return Ok(());
+        }
+
+        let reason = Reason::Guarded {
+            code: "clock.given-ahead",
+            hint: "leave --now out; `check --at` answers for a later time, and rehearsals need a ledger of their own",
+        };
+        Err(reason.because(
+            "the given time is ahead of the clock: an entry with it would close the open votes, and halt this shared ledger until then",
+        ))
+    }
+
+    /// Returns whether the caller gave a time that is well past both the clock and the last entry.
+    pub(in crate::node) fn is_dated_ahead(&self) -> bool {
+        let (Some(given), Some(view)) = (self.options.given_time, self.ledger.last_view()) else {
+            return false;
+        };
+        given
+            > self
+                .now()
+                .max(view.state.now)
+                .saturating_add(Seconds::FIVE_MINUTES)
     }
 }
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fs::File;
 use std::io;
 
-use super::Node;
-use super::parts::Replication;
+use crate::node::directory::Directory;
+use crate::node::facades::Replication;
 use crate::store::installation::roster::Roster;
 use crate::store::leases;
 use crate::store::place::Lock;
@@ -16,9 +16,9 @@ use althing::{NodeId, State};
 impl Replication<'_> {
     /// Shows other processes that a server runs in this directory, until the result is dropped.
     pub fn mark_served(&self) -> io::Result<File> {
-        let lock = self.node.server_lock()?;
+        let lock = self.node.directory.server_lock()?;
         // Only the lock's owner can date it. Without the date, a late lease still corrects a confirmation.
-        let _ = leases::note_server_start(&lock, self.node.ledger.now());
+        let _ = leases::note_server_start(&lock, self.node.directory.ledger.now());
         lock.lock_shared()?;
         Ok(lock)
     }
@@ -28,7 +28,7 @@ impl Replication<'_> {
     /// It asks a lock and not the address, which may be reachable only from outside.
     #[must_use]
     pub fn unserved_address(&self, state: &State) -> Option<String> {
-        self.node.unserved_address(state)
+        self.node.directory.unserved_address(state)
     }
 
     /// The address of this installation's server, if the group knows one.
@@ -36,25 +36,25 @@ impl Replication<'_> {
     pub fn own_address(&self, state: &State) -> Option<String> {
         match &state.host.url {
             Some(url) if self.node.is_host() => Some(url.to_string()),
-            _ => self.node.announced_address(state),
+            _ => self.node.directory.announced_address(state),
         }
     }
 
     /// The current members that are known to have a server.
     #[must_use]
     pub fn members_with_servers(&self, state: &State) -> BTreeSet<NodeId> {
-        let book = self.node.stored_book();
+        let book = self.node.directory.stored_book();
         let mut members = BTreeSet::from_iter(book.servers(state).map(|(member, _)| member));
-        if state.host.url.is_some() || self.node.followed_url().is_some() {
+        if state.host.url.is_some() || self.node.directory.followed_url().is_some() {
             members.insert(state.host.node);
         }
         members
     }
 }
 
-impl Node {
-    pub(crate) fn unserved_address(&self, state: &State) -> Option<String> {
-        if self.server.is_some() {
+impl Directory {
+    pub(in crate::node) fn unserved_address(&self, state: &State) -> Option<String> {
+        if self.server.get().is_some() {
             return None;
         }
         let url = self
@@ -82,13 +82,13 @@ impl Node {
     }
 
     /// As [`has_server`](Self::has_server), for warnings, which an error must not raise.
-    pub(super) fn is_served(&self) -> bool {
+    pub(in crate::node) fn is_served(&self) -> bool {
         self.has_server().unwrap_or(true)
     }
 
     /// Returns whether a server runs in this directory.
-    pub(super) fn has_server(&self) -> io::Result<bool> {
-        if self.server.is_some() {
+    pub(in crate::node) fn has_server(&self) -> io::Result<bool> {
+        if self.server.get().is_some() {
             return Ok(true);
         }
         let is_held = || Lock::attempt(self.dir(), SERVER_LOCK).map(|lock| lock.is_none());

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
-use super::{Node, Plans};
+use crate::node::directory::Directory;
 
 /// The person who watches a node send a stop. The node knows of it until it is dropped.
 #[derive(Debug, Default)]
@@ -30,29 +30,24 @@ impl StopWatcher {
     }
 }
 
-impl Plans<'_> {
-    /// Tells the node that a person is waiting. If a stop then has offers for that person, it returns before its ballots
-    /// are in the ledger, so call [`record_stops`](Self::record_stops) after asking.
-    #[must_use]
-    pub fn watch(self) -> Arc<StopWatcher> {
+impl Directory {
+    pub(in crate::node) fn new_watcher(&self) -> Arc<StopWatcher> {
         let watcher = Arc::default();
-        *self.node.watcher.lock() = Arc::downgrade(&watcher);
+        *self.watcher.lock() = Arc::downgrade(&watcher);
         watcher
     }
-}
 
-impl Node {
-    pub(super) fn watcher(&self) -> Option<Arc<StopWatcher>> {
+    pub(in crate::node) fn watcher(&self) -> Option<Arc<StopWatcher>> {
         self.watcher.lock().upgrade()
     }
 
-    pub(super) fn notify_watcher(&self) {
+    pub(in crate::node) fn notify_watcher(&self) {
         if let Some(watcher) = self.watcher() {
             watcher.has_news.store(true, SeqCst);
         }
     }
 
-    pub(super) fn has_given_up(&self) -> bool {
+    pub(in crate::node) fn has_given_up(&self) -> bool {
         self.watcher().is_some_and(|it| it.has_given_up())
     }
 }

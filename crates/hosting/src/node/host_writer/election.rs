@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
-use super::parts::Elections;
-use super::{Node, NodeError, SyncReport};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::machine_key::MachineKey;
+use crate::node::facades::Elections;
+use crate::node::host_writer::HostWriter;
+use crate::node::{NodeError, SyncReport};
 use crate::protocol::election::{Response, respond};
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
@@ -46,11 +47,11 @@ impl Elections<'_> {
         }
 
         let (view, dir, now) = (
-            self.node.ledger.view()?,
-            self.node.dir(),
-            self.node.ledger.now(),
+            self.node.directory.ledger.view()?,
+            self.node.directory.dir(),
+            self.node.directory.ledger.now(),
         );
-        self.node.check_database_can_host(&view.state)?;
+        self.node.syncer.check_database_can_host(&view.state)?;
         let mut election = match (
             Candidacy::stand(dir, &view, url, key),
             restored::missing(dir, &view)?,
@@ -65,6 +66,7 @@ impl Elections<'_> {
         for member in view.state.head_signers() {
             if let Some(keys) = self
                 .node
+                .directory
                 .settings
                 .keys
                 .as_ref()
@@ -78,7 +80,12 @@ impl Elections<'_> {
 
         let is_won = Candidacy::is_won(&election, &view.state, now);
         if is_won {
-            self.take_over(&mut self.node.replica(), &election, &view.state, now)?;
+            self.take_over(
+                &mut self.node.directory.replica(),
+                &election,
+                &view.state,
+                now,
+            )?;
         }
         Ok(Election {
             election,
@@ -96,13 +103,14 @@ impl Elections<'_> {
         electorate: &State,
         now: Timestamp,
     ) -> Result<(), NodeError> {
-        if !self.node.is_cache {
+        if !self.node.directory.is_cache {
             self.node
+                .directory
                 .with(replica, |replica| replica.take_over(election, now))?;
             return Ok(());
         }
         let change = [Command::ChangeHost(Box::new(election.clone()))];
-        for outcome in self.node.write(&change, &Queue::default(), None)? {
+        for outcome in self.node.writer.write(&change, &Queue::default(), None)? {
             outcome?;
         }
         Ok(replica.become_host(election, electorate, now)?)
@@ -110,13 +118,13 @@ impl Elections<'_> {
 
     /// This member's own open candidacy.
     pub fn candidacy(&self) -> Result<Option<HostElection>, NodeError> {
-        Ok(Candidacy::of(self.node.dir())?)
+        Ok(Candidacy::of(self.node.directory.dir())?)
     }
 
     /// Fetches the election for which the candidate at `url` collects signatures. The candidate must also answer at the
     /// address in the election, since every member will follow that address.
     pub fn candidacy_at(&self, url: &str) -> Result<HostElection, NodeError> {
-        let election = self.node.settings.connect(url)?.candidacy()?;
+        let election = self.node.directory.settings.connect(url)?.candidacy()?;
         let signed = election
             .statement
             .content()
@@ -128,7 +136,13 @@ impl Elections<'_> {
 
         let answers_there = || {
             Ok::<_, CopyError>(
-                self.node.settings.connect(signed)?.candidacy()?.statement == election.statement,
+                self.node
+                    .directory
+                    .settings
+                    .connect(signed)?
+                    .candidacy()?
+                    .statement
+                    == election.statement,
             )
         };
         if !is_same_url(signed, url) && !answers_there().unwrap_or(false) {
@@ -148,22 +162,27 @@ impl Elections<'_> {
     pub fn won_with(&self, url: &str, member: NodeId) -> Result<Option<Election>, NodeError> {
         let node = self.node;
         // The reply to the deciding signature may have been lost.
-        node.with(&mut node.replica(), |replica| {
-            replica.follow_winner(node.now())?.transpose()
-        })?;
+        node.directory
+            .with(&mut node.directory.replica(), |replica| {
+                replica.follow_winner(node.directory.now())?.transpose()
+            })?;
 
-        let view = node.ledger.view()?;
+        let view = node.directory.ledger.view()?;
         let host_url = view.state.host.url.as_ref();
         if !host_url.is_some_and(|host| is_same_url(host.as_str(), url)) {
             return Ok(None);
         }
-        let Some(election) = history::last_election(&node.files(), view.head.seq)? else {
+        let Some(election) = history::last_election(&node.directory.files(), view.head.seq)? else {
             return Ok(None);
         };
         if !election.signatures.contains_key(&member) {
             return Ok(None);
         }
-        let electorate = node.with(&mut node.replica(), |replica| replica.electorate(&election))?;
+        let electorate = node
+            .directory
+            .with(&mut node.directory.replica(), |replica| {
+                replica.electorate(&election)
+            })?;
         Ok(Some(Election {
             election,
             electorate,
@@ -179,26 +198,32 @@ impl Elections<'_> {
         election: HostElection,
         key: &mut JournaledKey,
     ) -> Result<Election, NodeError> {
-        let supported = self.node.with(&mut self.node.replica(), |replica| {
-            let election = replica.support(url, election, key)?;
-            // The winner's ledger is the proof, and shows who the members are by now.
-            let synced = replica.follow_winner(self.node.now())?.and_then(Result::ok);
-            let synced = synced.map(|synced| SyncReport {
-                warning: synced.warning.map(NodeError::from),
-                has_switched: replica.copy.has_switched,
-            });
-            let electorate = replica.electorate(&election)?;
-            let is_won = Candidacy::is_won(&election, &electorate, self.node.ledger.now());
-            Ok(Election {
-                election,
-                electorate,
-                is_won,
-                synced,
-            })
-        })?;
+        let supported =
+            self.node
+                .directory
+                .with(&mut self.node.directory.replica(), |replica| {
+                    let election = replica.support(url, election, key)?;
+                    // The winner's ledger is the proof, and shows who the members are by now.
+                    let synced = replica
+                        .follow_winner(self.node.directory.now())?
+                        .and_then(Result::ok);
+                    let synced = synced.map(|synced| SyncReport {
+                        warning: synced.warning.map(NodeError::from),
+                        has_switched: replica.copy.has_switched,
+                    });
+                    let electorate = replica.electorate(&election)?;
+                    let is_won =
+                        Candidacy::is_won(&election, &electorate, self.node.directory.ledger.now());
+                    Ok(Election {
+                        election,
+                        electorate,
+                        is_won,
+                        synced,
+                    })
+                })?;
 
         if supported.is_won {
-            self.node.gossip(true);
+            self.node.peers.gossip(true);
         }
         Ok(supported)
     }
@@ -206,7 +231,7 @@ impl Elections<'_> {
     /// Makes this directory the host's again. The operator asserts that no other machine is hosting, and that no
     /// replica will return missing entries. Fails while the installation waits after a restore.
     pub fn resume_hosting(&self) -> Result<(), NodeError> {
-        self.node.check_not_restored()?;
+        self.node.writer.check_not_restored()?;
         self.resume_discarding_history()
     }
 
@@ -214,55 +239,65 @@ impl Elections<'_> {
     /// backup is then allowed again, which the caller has to tell the operator.
     pub fn resume_discarding_history(&self) -> Result<(), NodeError> {
         if self.node.role() == Role::ClusterNode {
-            return Err(self
-                .node
-                .declined(Reason::ClusterNode, &self.node.ledger.view()?.state));
+            return Err(self.node.writer.declined(
+                Reason::ClusterNode,
+                &self.node.directory.ledger.view()?.state,
+            ));
         }
-        self.node.with(&mut self.node.replica(), |replica| {
-            replica.resume_hosting(self.node.ledger.now())
-        })?;
+        self.node
+            .directory
+            .with(&mut self.node.directory.replica(), |replica| {
+                replica.resume_hosting(self.node.directory.ledger.now())
+            })?;
         self.node.confirm_time()
     }
 
     /// Adds signatures to this member's candidacy, and takes over once they are a majority. A node that is shown a
     /// majority for another member follows that one.
     pub fn elect(&self, given: &HostElection) -> Result<HostElection, NodeError> {
-        let _changing = self.node.changing.lock();
-        let (current, now) = (self.node.ledger.view()?, self.node.now());
+        let _changing = self.node.directory.changing.lock();
+        let (current, now) = (
+            self.node.directory.ledger.view()?,
+            self.node.directory.now(),
+        );
         let other = || {
             Reason::OtherCandidacy
                 .because("these signatures are for no open candidacy of this member")
         };
 
-        let own = Candidacy::of(self.node.dir())?;
+        let own = Candidacy::of(self.node.directory.dir())?;
         match respond(given, own.as_ref(), Facts::new(&current.state, now)) {
             Response::Refuse => return Err(other()),
             Response::Follow(url) => {
-                self.node.follow_winner(url)?;
+                self.node.writer.follow_winner(url)?;
                 return Ok(given.clone());
             }
             Response::Collect => {}
         }
 
-        let mut replica = self.node.replica();
+        let mut replica = self.node.directory.replica();
         let state = self
             .node
+            .directory
             .with(&mut replica, |replica| replica.electorate(given))?;
-        let election = Candidacy::add(self.node.dir(), given, &state)?.ok_or_else(other)?;
+        let election =
+            Candidacy::add(self.node.directory.dir(), given, &state)?.ok_or_else(other)?;
 
         if Candidacy::is_won(&election, &state, now) {
             self.take_over(&mut replica, &election, &state, now)?;
             // No replica can be ahead in a new term, so skip the wait at the start. The wait after a restore still
             // applies.
-            self.node.start_hosting(&*self.node.ledger.view()?, false);
+            self.node
+                .writer
+                .start_hosting(&*self.node.directory.ledger.view()?, false);
         }
         Ok(election)
     }
 }
 
-impl Node {
-    pub(super) fn follow_winner(&self, url: &str) -> Result<(), NodeError> {
-        change_role(self.dir(), Some(url))?;
+impl HostWriter {
+    pub(in crate::node) fn follow_winner(&self, url: &str) -> Result<(), NodeError> {
+        change_role(self.directory.dir(), Some(url))?;
         self.stop_hosting();
         Ok(())
     }

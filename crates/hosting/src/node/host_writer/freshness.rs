@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::Node;
-use super::parts::Replication;
+use crate::node::facades::Replication;
+use crate::node::host_writer::HostWriter;
+use crate::store::contacts;
 use crate::time::difference;
 use althing::authorization::{Fault, Role};
 use althing::internal::authorization::Contacts;
@@ -19,7 +20,7 @@ pub(crate) const HEARTBEAT: Duration = Duration::from_secs(5);
 const MIN_HEARTBEAT: Duration = Duration::from_millis(200);
 
 #[derive(Default)]
-pub(super) struct Freshness {
+pub(in crate::node) struct Freshness {
     /// A cache of the strictest freshness limit among the live grants, with the head that it was computed for.
     strictest: Mutex<Option<(Head, Option<Seconds>)>>,
     /// The contacts that have not been stored yet.
@@ -31,7 +32,7 @@ impl Replication<'_> {
     /// or this server from the host. Its replicas are no better informed, so they are told.
     #[must_use]
     pub fn isolation(&self) -> Option<Duration> {
-        self.node.isolation_of_host().max(self.outage())
+        self.node.writer.isolation_of_host().max(self.outage())
     }
 
     /// The age of the ledger, if this installation has noticed that it gets no new entries.
@@ -52,13 +53,17 @@ impl Replication<'_> {
     }
 }
 
-impl Node {
+impl HostWriter {
     /// For how long the host could have missed a revocation. `None` while it is only between two polls.
-    pub(crate) fn isolation_of_host(&self) -> Option<Duration> {
-        let view = self.ledger.last_view()?;
-        let since = Contacts::load(self.dir()).informed_at(self.role(), &view.state, self.now())?;
-        let age = Duration::from_micros(difference(self.now(), since).try_into().ok()?);
-        (!self.is_host() || age > self.heartbeat() * 3 / 2).then_some(age)
+    pub(in crate::node) fn isolation_of_host(&self) -> Option<Duration> {
+        let view = self.directory.ledger.last_view()?;
+        let since = Contacts::load(self.directory.dir()).informed_at(
+            self.directory.role(),
+            &view.state,
+            self.directory.now(),
+        )?;
+        let age = Duration::from_micros(difference(self.directory.now(), since).try_into().ok()?);
+        (!self.directory.is_host() || age > self.heartbeat() * 3 / 2).then_some(age)
     }
 
     /// The time between two syncs or polls: a quarter of the strictest freshness limit, so that a healthy group never
@@ -67,13 +72,13 @@ impl Node {
         let limits = self
             .strictest_grant()
             .into_iter()
-            .chain(self.ledger.max_staleness());
+            .chain(self.directory.ledger.max_staleness());
         let strictest = limits.min().unwrap_or(Seconds::DAY);
         (Duration::from_secs(strictest.get()) / 4).clamp(MIN_HEARTBEAT, HEARTBEAT)
     }
 
     fn strictest_grant(&self) -> Option<Seconds> {
-        let view = self.ledger.last_view()?;
+        let view = self.directory.ledger.last_view()?;
         let mut known = self.freshness.strictest.lock();
         if let Some((head, limit)) = *known
             && head == view.head
@@ -84,7 +89,7 @@ impl Node {
         let grants = view
             .state
             .grants
-            .ending_after(self.ledger.now().min(view.state.now));
+            .ending_after(self.directory.ledger.now().min(view.state.now));
         let live = grants
             .into_iter()
             .filter(|(_, grant)| grant.ended.is_none());
@@ -96,9 +101,12 @@ impl Node {
     /// Notes that a member's server has just reported its stops. `term` is the term that the server is in.
     pub(crate) fn note_contact(&self, member: NodeId, term: u64) {
         // A server that follows a later host no longer brings this installation the group's decisions.
-        let view = self.ledger.last_view();
+        let view = self.directory.ledger.last_view();
         if view.is_some_and(|view| term <= view.state.term) {
-            self.freshness.unstored.lock().insert(member, self.now());
+            self.freshness
+                .unstored
+                .lock()
+                .insert(member, self.directory.now());
         }
     }
 
@@ -110,14 +118,14 @@ impl Node {
     pub(crate) fn store_contacts(&self) {
         let mut unstored = self.freshness.unstored.lock();
         let heard = std::mem::take(&mut *unstored);
-        let Some(view) = self.ledger.last_view() else {
+        let Some(view) = self.directory.ledger.last_view() else {
             return;
         };
         self.update_contacts(|contacts| {
-            if self.is_host() {
+            if self.directory.is_host() {
                 self.update_servers(contacts, &heard, &view.state);
-            } else if self.role() == Role::Replica
-                && let Some(member) = self.own_member(&view.state)
+            } else if self.directory.role() == Role::Replica
+                && let Some(member) = self.directory.own_member(&view.state)
             {
                 contacts.exchanges.note_peers(member, heard);
             }
@@ -133,7 +141,7 @@ impl Node {
         state: &State,
     ) {
         // A database's client depends on the host's server for that, unless it shares that server's directory.
-        if self.situation().is_database_client() && stored.servers.is_empty() {
+        if self.directory.situation().is_database_client() && stored.servers.is_empty() {
             return;
         }
 
@@ -141,10 +149,13 @@ impl Node {
             stored.servers.clear();
         }
         let mut servers = BTreeMap::new();
-        for (member, _) in self.stored_book().servers(state) {
+        for (member, _) in self.directory.stored_book().servers(state) {
             if member != state.host.node {
                 let last = heard.get(&member).or(stored.servers.get(&member));
-                servers.insert(member, last.copied().unwrap_or_else(|| self.now()));
+                servers.insert(
+                    member,
+                    last.copied().unwrap_or_else(|| self.directory.now()),
+                );
             }
         }
 
@@ -170,11 +181,26 @@ impl Node {
         stored.inherited = None;
     }
 
-    /// Starts an exchange with a host that reports itself isolated, in case it can't open connections to the members'
-    /// servers.
-    pub(crate) fn reassure_host(&self) {
-        if self.is_announced() && !self.is_host() && self.isolation_of_host().is_some() {
-            self.exchange_with_followed();
+    /// Changes the stored contacts. The count of the days out of touch begins now if no time is stored yet, or if the
+    /// clock has been set back.
+    pub(in crate::node) fn update_contacts(&self, change: impl FnOnce(&mut Contacts)) {
+        if self.directory.options.is_offline {
+            return;
         }
+        let has_source = self.directory.is_cache
+            || matches!(self.directory.role(), Role::Replica | Role::ClusterNode);
+        // If the write fails, the earlier times stay, so the installation only looks more isolated than it is.
+        let _ = contacts::update(self.directory.dir(), |contacts| {
+            contacts.drop_future_times(self.directory.now());
+            let exchanges = &mut contacts.exchanges;
+            if has_source {
+                exchanges.synced_at.get_or_insert(self.directory.now());
+            } else {
+                // A host that becomes a replica again must not count from the time before it hosted.
+                exchanges.synced_at = None;
+                exchanges.peers.clear();
+            }
+            change(contacts);
+        });
     }
 }

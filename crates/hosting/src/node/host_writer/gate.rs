@@ -7,12 +7,12 @@
 use std::path::Path;
 use std::sync::atomic::Ordering::SeqCst;
 
-use super::parts::Replication;
-use super::restoring::Claims;
-use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
-use crate::protocol::codes;
+use crate::node::NodeError;
+use crate::node::facades::Replication;
+use crate::node::host_writer::HostWriter;
+use crate::node::host_writer::restoring::Claims;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason, WriteFacts, admit};
 use crate::protocol::situation::Situation;
@@ -29,15 +29,15 @@ use althing::internal::side_files::{HOSTING_LOCK, REPLICAS};
 use althing::keys::JournalError;
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
-use althing::{Command, LedgerError, NodeId, Seconds, State, Timestamp};
+use althing::{Command, NodeId, Seconds, State, Timestamp};
 
 #[derive(Default)]
-pub(super) struct Gate {
+pub(in crate::node) struct Gate {
     is_hosting: bool,
     /// A server's wait for its replicas, while it lasts.
     start: Option<Start>,
     /// What the replicas have reported since this host started, in case it was restored.
-    pub(super) claims: Claims,
+    pub(in crate::node) claims: Claims,
     /// True if the wait after a restore was going on when this process last looked.
     was_restored: bool,
     /// The lock that tells commands in other processes that this server has collected the kept ballots. It is marked
@@ -48,7 +48,7 @@ pub(super) struct Gate {
     /// The result of the last check of the clock.
     is_trusted: Option<bool>,
     /// Loaded by a server only.
-    pub(super) roster: Roster,
+    pub(in crate::node) roster: Roster,
 }
 
 impl Gate {
@@ -75,96 +75,46 @@ impl Replication<'_> {
     /// Returns whether this host adds no entry until the time is [confirmed](Node::confirm_time).
     #[must_use]
     pub fn doubts_clock(&self) -> bool {
-        self.node.doubts_clock()
+        self.node.sender.doubts_clock()
     }
 
     /// Accepts the time at a replica with a token as confirmation of this host's clock, unless members replicate the
     /// host too.
     pub fn heard_from_fleet(&self, at: Timestamp) {
-        if let Some(view) = self.node.ledger.last_view()
-            && !self.node.gate.lock().roster.has_members(&view.state)
+        if let Some(view) = self.node.directory.ledger.last_view()
+            && !self.node.writer.gate.lock().roster.has_members(&view.state)
         {
-            self.node.confirm_clock(at, &view);
+            self.node.writer.confirm_clock(at, &view);
         }
     }
 }
 
-impl Node {
-    pub(crate) fn doubts_clock(&self) -> bool {
-        if self.role() != Role::Host {
-            return false;
-        }
-        let has_jumped = self
-            .ledger
-            .trouble()
-            .is_some_and(|it| it.code == codes::CLOCK_JUMPED);
-        let writable = self.check_writable();
-        has_jumped || writable.is_err_and(|error| error.code() == Reason::Clock.code())
-    }
-
-    /// Examines the clock and the history before a server gives its first answer.
-    pub(super) fn start_serving(&self) -> Result<(), NodeError> {
-        self.check_not_moved()?;
-        let (view, now) = (self.ledger.view()?, self.now());
-        let mut roster = Roster::load(self.dir());
-        roster.skip_outage(self.dir(), now);
-        roster.forget_silent(self.dir(), now, now);
-        self.gate.lock().roster = roster;
-        self.announce();
-
-        if !self.is_host() {
-            return Ok(());
-        }
-        match self.admission(&[])? {
-            Admission::Refuse(reason) if !reason.is_temporary() => {
-                Err(self.declined(reason, &view.state))
-            }
-            // A server that is started on a copy begins to follow the host. The host's own directory never gets here,
-            // whatever keys are given.
-            Admission::Forward => match &view.state.host.url {
-                Some(url) => self.follow_winner(url.as_str()),
-                None => Err(self.declined(Reason::Copy, &view.state)),
-            },
-            _ => match (self.write_deadlines(None), self.pin()) {
-                // Replicas can supply missing entries, but only to a running server.
-                (_, Err(error))
-                    if error.is_rollback()
-                        && (self.is_cache || !self.may_have_replicas(&view.state)) =>
-                {
-                    Err(error.into())
-                }
-                (Err(NodeError::Ledger(error)), _)
-                    if matches!(*error, LedgerError::Behind | LedgerError::OtherHistory(_)) =>
-                {
-                    Ok(())
-                }
-                (written, _) => written,
-            },
-        }
-    }
-
-    fn may_have_replicas(&self, state: &State) -> bool {
-        state.host.url.is_some() || guards::has_replicas(self.dir())
+impl HostWriter {
+    pub(in crate::node) fn may_have_replicas(&self, state: &State) -> bool {
+        state.host.url.is_some() || guards::has_replicas(self.directory.dir())
     }
 
     /// Decides whether `commands` are recorded, forwarded, kept or refused now. As a side effect, this pauses or
     /// resumes the recording of deadlines by a server's writer.
-    pub(super) fn admission(&self, commands: &[Command]) -> Result<Admission, NodeError> {
+    pub(in crate::node) fn admission(&self, commands: &[Command]) -> Result<Admission, NodeError> {
         self.check_not_moved()?;
-        let (role, view) = (self.role(), self.ledger.view());
+        let (role, view) = (self.directory.role(), self.directory.ledger.view());
         // A replica keeps statements even while its own ledger can't be read, and a database's client keeps stops.
         let view = view.or_else(|error| {
-            self.ledger
+            self.directory
+                .ledger
                 .last_view()
-                .filter(|_| role == Role::Replica || self.situation().is_database_client())
+                .filter(|_| {
+                    role == Role::Replica || self.directory.situation().is_database_client()
+                })
                 .ok_or(error)
         })?;
 
         let mut facts = WriteFacts {
             role,
-            is_offline: self.options.is_offline,
+            is_offline: self.directory.options.is_offline,
             is_entitled: false,
-            is_cache: self.is_cache,
+            is_cache: self.directory.is_cache,
             host_has_address: view.state.host.url.is_some(),
             doubt: None,
             phase: Phase::Running,
@@ -180,8 +130,8 @@ impl Node {
             facts.is_entitled = self.claim(role, &view.state)?;
             facts.doubt = self.doubt(commands, &view)?;
             facts.phase = self.phase(&view.state);
-            if self.server.is_some() {
-                self.ledger.pause_deadlines(
+            if self.directory.server.get().is_some() {
+                self.directory.ledger.pause_deadlines(
                     !facts.is_entitled
                         || facts.doubt.is_some()
                         || facts.phase != Phase::Running
@@ -194,13 +144,13 @@ impl Node {
     }
 
     /// The error for a request that is refused for `reason`.
-    pub(super) fn declined(&self, reason: Reason, state: &State) -> NodeError {
+    pub(in crate::node) fn declined(&self, reason: Reason, state: &State) -> NodeError {
         let host = state.members.name_of(state.host.node);
-        let is_embedded = self.breaker().is_none();
+        let is_embedded = self.directory.breaker().is_none();
         if reason == Reason::Copy
             && is_embedded
             && matches!(
-                self.situation(),
+                self.directory.situation(),
                 Situation::HostClient | Situation::DatabaseClient
             )
         {
@@ -224,7 +174,7 @@ impl Node {
                 format!("the host's clock has advanced by more than a day since {last}, and no replica has confirmed it")
             }
             Reason::Standing => "the host is standing for re-election and adds no entries until that is decided".to_owned(),
-            Reason::Starting if is_overdue(state, self.now()) => {
+            Reason::Starting if is_overdue(state, self.directory.now()) => {
                 "a vote ended while the host's server was down, and replicas may hold ballots for it".to_owned()
             }
             Reason::Starting => "the host has just started and is waiting for replicas to report their heads".to_owned(),
@@ -235,24 +185,25 @@ impl Node {
     /// Returns whether this process may write as the host. An export or import that has the host's key becomes the
     /// host's directory here.
     fn claim(&self, role: Role, state: &State) -> Result<bool, CopyError> {
-        let Some(keys) = &self.settings.keys else {
+        let Some(keys) = &self.directory.settings.keys else {
             return Ok(role == Role::Host);
         };
-        for keys in std::iter::once(keys).chain(&self.options.other_keys) {
-            if !self.is_entitled.load(SeqCst) && self.local().claim_host(state, keys)? {
+        for keys in std::iter::once(keys).chain(&self.directory.options.other_keys) {
+            if !self.is_entitled.load(SeqCst) && self.directory.local().claim_host(state, keys)? {
                 self.is_entitled.store(true, SeqCst);
             }
         }
         // A backup may name a key that was rotated and destroyed since. The host writes nothing while it waits, and the
         // replicas return the rotation.
-        Ok(self.is_entitled.load(SeqCst) || role == Role::Host && restored::is_waiting(self.dir()))
+        Ok(self.is_entitled.load(SeqCst)
+            || role == Role::Host && restored::is_waiting(self.directory.dir()))
     }
 
     /// Why the host must not write now, if there is a reason. A member's signature among `commands` may confirm the
     /// clock first.
     fn doubt(&self, commands: &[Command], view: &LedgerView) -> Result<Option<Reason>, NodeError> {
-        if !self.trusts_clock(view) && guards::has_replicas(self.dir()) {
-            let roster = Roster::load(self.dir());
+        if !self.trusts_clock(view) && guards::has_replicas(self.directory.dir()) {
+            let roster = Roster::load(self.directory.dir());
             for (member, at) in commands
                 .iter()
                 .filter_map(|command| guards::signed_time(command, &view.state))
@@ -267,17 +218,17 @@ impl Node {
         } else if !self.trusts_clock(view) {
             Some(Reason::Clock)
         } else {
-            Candidacy::of(self.dir())?.map(|_| Reason::Standing)
+            Candidacy::of(self.directory.dir())?.map(|_| Reason::Standing)
         })
     }
 
     /// Why the host's history is or may be incomplete.
     fn missing_history(&self, state: &State) -> Option<Reason> {
-        if self.local().is_unfinished(state.entries) {
+        if self.directory.local().is_unfinished(state.entries) {
             Some(Reason::Unfinished)
-        } else if guards::lacks_signed_entries(self.dir(), state) {
+        } else if guards::lacks_signed_entries(self.directory.dir(), state) {
             Some(Reason::Behind)
-        } else if self.local().has(Fault::Restored) {
+        } else if self.directory.local().has(Fault::Restored) {
             Some(Reason::Restored)
         } else {
             None
@@ -295,7 +246,7 @@ impl Node {
     /// Ends a restored host's wait once nothing is awaited any more, and notices if the operator has ended it.
     fn review_restore(&self, view: &LedgerView) -> std::io::Result<()> {
         // A file that can't be read leaves the fault in place, and must not refuse a stop.
-        let Ok(wait) = Wait::load(self.dir()) else {
+        let Ok(wait) = Wait::load(self.directory.dir()) else {
             return Ok(());
         };
         if let Some(wait) = &wait {
@@ -311,16 +262,16 @@ impl Node {
             return Ok(());
         }
 
-        if self.server.is_some() && guards::has_replicas(self.dir()) {
+        if self.directory.server.get().is_some() && guards::has_replicas(self.directory.dir()) {
             // The replicas could not deliver their kept ballots meanwhile, so the usual start begins only now.
-            let mut start = gate.new_start(self.dir(), &view.state, self.now());
+            let mut start = gate.new_start(self.directory.dir(), &view.state, self.directory.now());
             start.unreported.clear();
             gate.start = Some(start);
         }
         drop(gate);
 
         if wait.is_some() {
-            restored::end(self.dir())?;
+            restored::end(self.directory.dir())?;
         }
         self.consult_journal(view);
         Ok(())
@@ -328,10 +279,10 @@ impl Node {
 
     /// The phase of this host's wait at its start. A server also publishes it through [`HOSTING_LOCK`], where commands
     /// read it.
-    pub(super) fn phase(&self, state: &State) -> Phase {
-        let (mut gate, now) = (self.gate.lock(), self.now());
+    pub(in crate::node) fn phase(&self, state: &State) -> Phase {
+        let (mut gate, now) = (self.gate.lock(), self.directory.now());
         let is_overdue = is_overdue(state, now);
-        if self.server.is_none() {
+        if self.directory.server.get().is_none() {
             return self.phase_for_command(is_overdue);
         }
 
@@ -340,7 +291,7 @@ impl Node {
                 // An entry has been added since the start, so it is too late to wait for replicas that are ahead.
                 start.unreported.clear();
             }
-            let is_confirmed = TrustedClock::load(self.dir(), state)
+            let is_confirmed = TrustedClock::load(self.directory.dir(), state)
                 .is_some_and(|clock| clock.by_operator && clock.at >= start.at);
             if is_confirmed || start.is_over(now) {
                 gate.start = None;
@@ -354,8 +305,10 @@ impl Node {
 
         if phase == Phase::Collecting {
             gate.serving = None;
-        } else if gate.serving.is_none() && REPLICAS.exists(self.dir()) {
-            gate.serving = Lock::attempt(self.dir(), HOSTING_LOCK).ok().flatten();
+        } else if gate.serving.is_none() && REPLICAS.exists(self.directory.dir()) {
+            gate.serving = Lock::attempt(self.directory.dir(), HOSTING_LOCK)
+                .ok()
+                .flatten();
         }
         if let Some(serving) = &gate.serving {
             serving.mark(phase != Phase::Running);
@@ -366,11 +319,16 @@ impl Node {
     /// The phase for a process that is not a server, as it follows from [`HOSTING_LOCK`].
     fn phase_for_command(&self, is_overdue: bool) -> Phase {
         // Ballots can only be collected by a server.
-        let is_served = || !matches!(Lock::attempt(self.dir(), HOSTING_LOCK), Ok(Some(_)));
-        let is_gathering = Lock::is_marked(self.dir(), HOSTING_LOCK);
+        let is_served = || {
+            !matches!(
+                Lock::attempt(self.directory.dir(), HOSTING_LOCK),
+                Ok(Some(_))
+            )
+        };
+        let is_gathering = Lock::is_marked(self.directory.dir(), HOSTING_LOCK);
         let may_wait = (is_overdue || is_gathering)
-            && self.options.given_time.is_none()
-            && REPLICAS.exists(self.dir());
+            && self.directory.options.given_time.is_none()
+            && REPLICAS.exists(self.directory.dir());
         match may_wait.then(is_served) {
             Some(false) if is_overdue => Phase::Collecting,
             Some(true) if is_gathering => Phase::Gathering,
@@ -399,97 +357,104 @@ impl Node {
 
         // Without replicas, the clock needs confirming only after a long time without entries. A command asks its user,
         // but a server can't.
-        let stored =
-            TrustedClock::load(self.dir(), &view.state).filter(|clock| clock.counts(self.now()));
-        let needs_confirmation = (self.server.is_some() || stored.is_some())
-            && self.now() > view.state.now.saturating_add(MAX_SILENCE);
+        let stored = TrustedClock::load(self.directory.dir(), &view.state)
+            .filter(|clock| clock.counts(self.directory.now()));
+        let needs_confirmation = (self.directory.server.get().is_some() || stored.is_some())
+            && self.directory.now() > view.state.now.saturating_add(MAX_SILENCE);
         let trusted = stored.filter(|clock| !clock.is_lone).map(|clock| clock.at);
         (gate.trusted_at, gate.is_trusted) = (
             trusted.or(needs_confirmation.then_some(view.state.now)),
             None,
         );
 
-        let has_replicas = guards::has_replicas(self.dir());
-        let start = gate.new_start(self.dir(), &view.state, self.now());
+        let has_replicas = guards::has_replicas(self.directory.dir());
+        let start = gate.new_start(self.directory.dir(), &view.state, self.directory.now());
         gate.claims = Claims::default();
-        gate.start = (waits && has_replicas && self.server.is_some()).then_some(start);
+        gate.start =
+            (waits && has_replicas && self.directory.server.get().is_some()).then_some(start);
         drop(gate);
 
         // A server without replicas would otherwise answer and mail from a restored ledger until it first signs.
-        if has_replicas || self.server.is_some() {
+        if has_replicas || self.directory.server.get().is_some() {
             self.consult_journal(view);
         }
-        if self.server.is_some() {
+        if self.directory.server.get().is_some() {
             // The writer records deadlines. If it can't start, the next submission says why.
-            let _ = self.ledger.submit_then(Vec::new(), drop);
+            let _ = self.directory.ledger.submit_then(Vec::new(), drop);
         }
     }
 
     /// Reports a fault if the signing journal shows that this host signed more than its ledger has. After a restore,
     /// the journal may be the only evidence of that.
     fn consult_journal(&self, view: &LedgerView) {
-        if restored::is_waiting(self.dir()) {
+        if restored::is_waiting(self.directory.dir()) {
             // The wait after a restore already covers what the journal knows, and says how to recover.
             return;
         }
 
         let signed = self
+            .directory
             .settings
             .keys
             .as_ref()
             .and_then(|keys| guards::signed_beyond(keys, view));
         if let Some((signed, detail)) = signed {
             // If another process has appended and signed meanwhile, the fault no longer applies.
-            self.local().report(Fault::HostBehind, &signed, &detail);
+            self.directory
+                .local()
+                .report(Fault::HostBehind, &signed, &detail);
         }
 
-        if self.server.is_none() || !guards::has_replicas(self.dir()) {
+        if self.directory.server.get().is_none() || !guards::has_replicas(self.directory.dir()) {
             return;
         }
         // Sign the head, because the journal refuses if it knows of a fork or an election. If a deadline has passed,
         // reuse the last signature's date, so that kept ballots can still be recorded at their own dates.
-        let at = place::last_signed(self.dir(), &view.state).unwrap_or(view.state.now);
-        let at = if is_overdue(&view.state, self.now()) {
+        let at = place::last_signed(self.directory.dir(), &view.state).unwrap_or(view.state.now);
+        let at = if is_overdue(&view.state, self.directory.now()) {
             at
         } else {
-            self.now()
+            self.directory.now()
         };
 
         if let Err(NodeError::Copy(CopyError::Sign(SignError::Journal(JournalError::Promised {
             term,
         })))) = self.sign_head(None, at)
-            && matches!(Candidacy::of(self.dir()), Ok(None))
+            && matches!(Candidacy::of(self.directory.dir()), Ok(None))
         {
             // The directory knows nothing of an election that its key took part in.
             let mut later = view.tree_head();
             (later.origin.term, later.tree.size) = (view.state.term + 1, 1);
             let detail = format!("its key has signed for the host of term {term}");
-            self.local().report(Fault::HostBehind, &later, &detail);
+            self.directory
+                .local()
+                .report(Fault::HostBehind, &later, &detail);
         }
     }
 
-    pub(super) fn stop_hosting(&self) {
+    pub(in crate::node) fn stop_hosting(&self) {
         let mut gate = self.gate.lock();
         if std::mem::take(&mut gate.is_hosting) {
             (gate.start, gate.serving) = (None, None);
             self.is_entitled.store(false, SeqCst);
-            self.ledger.pause_deadlines(true);
-            self.ledger.rest();
+            self.directory.ledger.pause_deadlines(true);
+            self.directory.ledger.rest();
         }
     }
 
     /// Notes that a replica has synced, with its version if it reports one. `entries` is the size of its ledger, if
     /// known.
-    pub(super) fn note_replica(
+    pub(in crate::node) fn note_replica(
         &self,
         replica: &ReplicaId,
         version: Option<&str>,
         entries: Option<u64>,
     ) {
-        let (mut gate, now) = (self.gate.lock(), self.now());
-        gate.roster.note(self.dir(), replica, version, now);
+        let (mut gate, now) = (self.gate.lock(), self.directory.now());
+        gate.roster
+            .note(self.directory.dir(), replica, version, now);
 
-        let here = self.ledger.last_view().map(|view| view.head.seq);
+        let here = self.directory.ledger.last_view().map(|view| view.head.seq);
         let Some(size) = entries else {
             return;
         };
@@ -503,25 +468,25 @@ impl Node {
     }
 
     /// Notes that a member has handed over the ballots that it kept.
-    pub(super) fn note_delivery(&self, member: NodeId) {
+    pub(in crate::node) fn note_delivery(&self, member: NodeId) {
         if let Some(start) = &mut self.gate.lock().start {
             start.undelivered.remove(&ReplicaId::Member(member).key());
         }
     }
 
     /// Accepts a member's verified signature, dated `at`, as confirmation of this host's clock if the two agree.
-    pub(super) fn heard_from(&self, member: NodeId, at: Timestamp, view: &LedgerView) {
+    pub(in crate::node) fn heard_from(&self, member: NodeId, at: Timestamp, view: &LedgerView) {
         if member != view.state.host.node {
             self.confirm_clock(at, view);
         }
     }
 
     fn confirm_clock(&self, at: Timestamp, view: &LedgerView) {
-        let now = self.now();
-        if agree(at, now) && self.is_host() {
+        let now = self.directory.now();
+        if agree(at, now) && self.directory.is_host() {
             self.start_hosting(view, true);
             self.trust(&mut self.gate.lock(), now);
-            self.ledger.confirm_time();
+            self.directory.ledger.confirm_time();
         }
     }
 
@@ -532,22 +497,22 @@ impl Node {
         {
             gate.trusted_at = Some(now);
             // If this is lost, a member confirms the time again after the next restart.
-            let _ = guards::trust_clock(self.dir(), now);
+            let _ = guards::trust_clock(self.directory.dir(), now);
         }
         if gate.is_trusted.replace(true) != Some(true) {
-            self.ledger.confirm_time();
-            self.local().clear(Fault::ClockSkew);
+            self.directory.ledger.confirm_time();
+            self.directory.local().clear(Fault::ClockSkew);
         }
     }
 
     /// Returns whether the host's clock is trusted: it is at most a day past the last entry or the last trusted time,
     /// or it is not guarded. Reports or clears the fault accordingly.
-    pub(super) fn trusts_clock(&self, view: &LedgerView) -> bool {
-        let (mut gate, now) = (self.gate.lock(), self.now());
+    fn trusts_clock(&self, view: &LedgerView) -> bool {
+        let (mut gate, now) = (self.gate.lock(), self.directory.now());
         let Some(last) = gate
             .trusted_at
             .map(|at| at.max(view.state.now))
-            .filter(|_| self.options.given_time.is_none())
+            .filter(|_| self.directory.options.given_time.is_none())
         else {
             return true;
         };
@@ -560,12 +525,12 @@ impl Node {
 
         // The operator, or a server beside this command, confirms through the file. It comes before a recent entry,
         // because confirming may have recorded a stop, which must not turn a lone host's guard on.
-        let stored =
-            TrustedClock::load(self.dir(), &view.state).filter(|stored| is_recent(stored.at));
+        let stored = TrustedClock::load(self.directory.dir(), &view.state)
+            .filter(|stored| is_recent(stored.at));
         if stored.is_some_and(|stored| stored.is_lone) {
             gate.trusted_at = None;
-            self.ledger.confirm_time();
-            self.local().clear(Fault::ClockSkew);
+            self.directory.ledger.confirm_time();
+            self.directory.local().clear(Fault::ClockSkew);
             return true;
         }
         if stored.is_some() || is_recent(last) {
@@ -574,13 +539,14 @@ impl Node {
             return true;
         }
 
-        if gate.is_trusted.replace(false) != Some(false) && self.server.is_some() {
+        if gate.is_trusted.replace(false) != Some(false) && self.directory.server.get().is_some() {
             drop(gate);
             let refusal = self.declined(Reason::Clock, &view.state);
             let detail = format!(
                 "{refusal}; if the clock is right, run `althing host confirm-time` on the host"
             );
-            self.local()
+            self.directory
+                .local()
                 .report(Fault::ClockSkew, &view.tree_head(), &detail);
         }
         false
@@ -588,6 +554,6 @@ impl Node {
 }
 
 /// Returns whether a deadline has passed that is not recorded.
-pub(super) fn is_overdue(state: &State, now: Timestamp) -> bool {
+pub(in crate::node) fn is_overdue(state: &State, now: Timestamp) -> bool {
     althing::rules::due(state, now).is_some()
 }

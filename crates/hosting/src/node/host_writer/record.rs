@@ -4,11 +4,13 @@
 use std::slice;
 use std::sync::atomic::Ordering::SeqCst;
 
-use super::gate::is_overdue;
-use super::submit::SubmitResult;
-use super::{Node, NodeError};
 use crate::error::CopyError;
 use crate::local_error::LocalError;
+use crate::node::NodeError;
+use crate::node::SubmitResult;
+use crate::node::directory::Directory;
+use crate::node::host_writer::HostWriter;
+use crate::node::host_writer::gate::is_overdue;
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
 use crate::protocol::role::{Admission, Reason};
@@ -21,7 +23,6 @@ use crate::replica::Replica;
 use crate::store::installation::guards;
 use crate::store::place;
 use crate::store::queue;
-use althing::authorization::Role;
 use althing::internal::stalls::Receiving;
 use althing::ledger::ClockError;
 use althing::rules::evidence::{ContradictingBallots, Evidence};
@@ -30,7 +31,7 @@ use althing::{Command, LedgerError, Refusal, Seconds, State, Timestamp};
 /// The maximum number of pieces of evidence that are kept against a member who has used up the day's statements.
 const MAX_EVIDENCE: usize = 10;
 
-impl Node {
+impl HostWriter {
     /// Records the deadlines that have passed and then the commands that the guards let through, in one write. With
     /// `at`, the entries get that date. A refused command gets an error among the outcomes; any other failure fails the
     /// whole call.
@@ -41,8 +42,8 @@ impl Node {
         at: Option<Timestamp>,
     ) -> Result<Vec<SubmitResult>, NodeError> {
         let _receiving = Receiving::begin();
-        let view = self.ledger.view()?;
-        let facts = Facts::new(&view.state, self.ledger.now());
+        let view = self.directory.ledger.view()?;
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
         let objections: Vec<_> = commands
             .iter()
             .map(|it| queue.objection(it, facts))
@@ -53,9 +54,9 @@ impl Node {
         let accepted: Vec<_> = accepted.map(|(command, _)| command.clone()).collect();
         let mut results = match accepted.is_empty() && !commands.is_empty() {
             true => Vec::new().into_iter(),
-            false => self.ledger.submit_all(accepted, at)?.into_iter(),
+            false => self.directory.ledger.submit_all(accepted, at)?.into_iter(),
         };
-        self.pin_if_new();
+        self.directory.pin_if_new();
 
         let mut outcomes = Vec::new();
         for objection in objections {
@@ -73,35 +74,29 @@ impl Node {
 
         // A program that writes to a database answers only while it can read it, as a server does. Commands and wrappers
         // write only in passing, and have their own rules for an outage.
-        if self.breaker().is_none() {
-            self.ledger.require_database(true)?;
+        if self.directory.breaker().is_none() {
+            self.directory.ledger.require_database(true)?;
         }
         Ok(outcomes)
     }
 
     /// Records the deadlines up to `at`; without it, only checks that the ledger can be written.
-    pub(super) fn write_deadlines(&self, at: Option<Timestamp>) -> Result<(), NodeError> {
+    pub(in crate::node) fn write_deadlines(&self, at: Option<Timestamp>) -> Result<(), NodeError> {
         self.write(&[], &Queue::default(), at).map(drop)
     }
 
-    /// Tries to record the deadlines that have passed. Returns `None` if there are none, or this is not the host.
-    pub(super) fn record_deadlines_for_subscriber(&self) -> Option<()> {
-        let view = self.ledger.view().ok()?;
-        if !is_overdue(&view.state, self.ledger.now()) || self.role() != Role::Host {
-            return None;
-        }
-        // No user has asked for this write, so the clock is checked first. Errors are ignored, because a subscriber
-        // that can't write must keep reading what other processes record.
-        let _ = self.check_writable().and_then(|()| self.record_deadlines());
-        Some(())
-    }
-
     /// Records `commands` after everything in the queue that has to precede them.
-    pub(super) fn record(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
+    pub(in crate::node) fn record(
+        &self,
+        commands: &[Command],
+    ) -> Result<Vec<SubmitResult>, NodeError> {
         self.record_overdue()?;
-        let view = self.ledger.view()?;
-        let queue = queue::load(self.dir());
-        let before = queue.prerequisites(commands, Facts::new(&view.state, self.ledger.now()));
+        let view = self.directory.ledger.view()?;
+        let queue = queue::load(self.directory.dir());
+        let before = queue.prerequisites(
+            commands,
+            Facts::new(&view.state, self.directory.ledger.now()),
+        );
         let at = self.given_date(before.iter().chain(commands), &view.state);
         if !before.is_empty() {
             // Their signers' own installations report what the rules refuse.
@@ -110,11 +105,13 @@ impl Node {
 
         let outcomes = self.write_after_head(commands, &queue, at)?;
         if !before.is_empty() {
-            let now = self.ledger.now();
+            let now = self.directory.ledger.now();
             // This only tidies the queue; a failure shows in the next status.
-            let _ = self.with(&mut self.replica(), |replica| {
-                replica.copy.reconcile(now, now)
-            });
+            let _ = self
+                .directory
+                .with(&mut self.directory.replica(), |replica| {
+                    replica.copy.reconcile(now, now)
+                });
         }
 
         let outcomes = commands.iter().zip(outcomes);
@@ -134,8 +131,11 @@ impl Node {
             return self.write(commands, queue, given);
         }
         loop {
-            let view = self.ledger.view()?;
-            let at = date_after_future_entry(commands, Facts::new(&view.state, self.ledger.now()));
+            let view = self.directory.ledger.view()?;
+            let at = date_after_future_entry(
+                commands,
+                Facts::new(&view.state, self.directory.ledger.now()),
+            );
             let written = self.write(commands, queue, at);
 
             // Another writer may have appended a later entry since the date was chosen.
@@ -145,7 +145,7 @@ impl Node {
                     .any(|it| it.as_ref().is_err_and(is_before_head)),
                 Err(error) => is_before_head(error),
             };
-            if !is_too_early || self.ledger.view()?.head == view.head {
+            if !is_too_early || self.directory.ledger.view()?.head == view.head {
                 return written;
             }
         }
@@ -157,7 +157,7 @@ impl Node {
         commands: impl Iterator<Item = &'a Command>,
         state: &State,
     ) -> Option<Timestamp> {
-        let given = self.options.given_time?;
+        let given = self.directory.options.given_time?;
         // With a given time, a member's second ballot is dated a microsecond after its first, so the entries may have
         // to be slightly later too. A given time well before the head is left for the rules to refuse.
         let earliest = commands
@@ -174,7 +174,7 @@ impl Node {
     fn keep_evidence(&self, command: &Command, refusal: NodeError) -> NodeError {
         let is_over_budget = matches!(&refusal, NodeError::Ledger(error)
             if matches!(**error, LedgerError::Refused(Refusal::BudgetSpent { .. })));
-        let Some(view) = self.ledger.last_view().filter(|_| is_over_budget) else {
+        let Some(view) = self.directory.ledger.last_view().filter(|_| is_over_budget) else {
             return refusal;
         };
         let Some(evidence) = evidence_in(command, &view.state) else {
@@ -183,13 +183,13 @@ impl Node {
 
         let accused = evidence.node();
         let accusation = [Command::Accuse(Box::new(evidence))];
-        let kept = queue::change(self.dir(), |queue| {
+        let kept = queue::change(self.directory.dir(), |queue| {
             let against = queue.waiting().filter(
                 |queued| matches!(&queued.command, Command::Accuse(other) if other.node() == accused),
             );
             let has_room = against.count() < MAX_EVIDENCE;
             if has_room {
-                queue.accept(&accusation, view.state.term, self.ledger.now());
+                queue.accept(&accusation, view.state.term, self.directory.ledger.now());
             }
             has_room
         });
@@ -206,20 +206,22 @@ impl Node {
 
     /// Records the statements in this host's own queue. Anchors and other members' complete stops are recorded only if
     /// `is_running`, because a host that may have been restored must not write by itself.
-    pub(super) fn record_kept(
+    pub(in crate::node) fn record_kept(
         &self,
         replica: &mut Replica,
         is_running: bool,
     ) -> Result<(), NodeError> {
         self.record_overdue()?;
-        let now = self.ledger.now();
-        let outgoing = self.with(replica, |replica| replica.copy.reconcile(now, now))?;
+        let now = self.directory.ledger.now();
+        let outgoing = self
+            .directory
+            .with(replica, |replica| replica.copy.reconcile(now, now))?;
         if outgoing.is_empty() {
             return Ok(());
         }
 
-        let view = self.ledger.view()?;
-        let queue = queue::load(self.dir());
+        let view = self.directory.ledger.view()?;
+        let queue = queue::load(self.directory.dir());
         let facts = Facts::new(&view.state, now);
         let pending = queue.recordable_stops(facts);
         if is_running && !queue.prerequisites(&[], facts).is_empty() {
@@ -227,10 +229,11 @@ impl Node {
             let _ = self.record(&[]);
         }
 
-        let view = self.ledger.view()?;
+        let view = self.directory.ledger.view()?;
         let is_closing = self
+            .directory
             .server
-            .as_ref()
+            .get()
             .is_some_and(|it| it.is_closing.load(SeqCst));
         for command in outgoing
             .into_iter()
@@ -250,17 +253,20 @@ impl Node {
                 let _ = self.record(&[command]);
             }
         }
-        self.refresh_stops();
+        self.directory.refresh_stops();
         Ok(())
     }
 
     /// Queues statements while a starting host collects the ballots from its outage. It always returns an error, which
     /// says that the statements are kept if the rules would accept them all.
-    pub(super) fn keep(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
-        let view = self.ledger.view()?;
-        let facts = Facts::new(&view.state, self.now());
+    pub(in crate::node) fn keep(
+        &self,
+        commands: &[Command],
+    ) -> Result<Vec<SubmitResult>, NodeError> {
+        let view = self.directory.ledger.view()?;
+        let facts = Facts::new(&view.state, self.directory.now());
         let waiting = self.declined(Reason::Starting, &view.state);
-        let mut earlier = queue::load(self.dir()).recordable_stops(facts);
+        let mut earlier = queue::load(self.directory.dir()).recordable_stops(facts);
         for command in commands {
             let can_wait = is_timely_ballot(command, facts)
                 || prospect(command, facts.now, &earlier, facts) == StatementProspect::Awaited;
@@ -269,7 +275,7 @@ impl Node {
             }
             earlier.push(command.clone());
         }
-        queue::change(self.dir(), |queue| {
+        queue::change(self.directory.dir(), |queue| {
             queue.accept(commands, view.state.term, facts.now)
         })?;
         Err(waiting.kept())
@@ -278,9 +284,9 @@ impl Node {
     /// Queues the ballots from a member's outbox that were signed in time, if the host can't record them now or a
     /// deadline is overdue. Otherwise the host could record the deadline before the member gets to send them, as after
     /// an unconfirmed clock.
-    pub(super) fn collect(&self, ballots: &[Command]) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
-        let facts = Facts::new(&view.state, self.now());
+    pub(in crate::node) fn collect(&self, ballots: &[Command]) -> Result<(), NodeError> {
+        let view = self.directory.ledger.view()?;
+        let facts = Facts::new(&view.state, self.directory.now());
         if ballots.is_empty() {
             return Ok(());
         }
@@ -288,7 +294,7 @@ impl Node {
             return Ok(());
         }
 
-        queue::change(self.dir(), |queue| {
+        queue::change(self.directory.dir(), |queue| {
             for ballot in ballots
                 .iter()
                 .filter(|ballot| is_timely_ballot(ballot, facts))
@@ -302,7 +308,7 @@ impl Node {
 
     /// Fails while a starting host is still collecting ballots. Afterwards, records those for overdue votes.
     pub(super) fn collect_ballots(&self) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
+        let view = self.directory.ledger.view()?;
         self.start_hosting(&view, true);
         if self.phase(&view.state) == Phase::Collecting {
             return Err(self.declined(Reason::Starting, &view.state));
@@ -312,34 +318,27 @@ impl Node {
 
     /// Returns whether a deadline has to wait for ballots that are stored here.
     pub(super) fn holds_ballots(&self, state: &State) -> bool {
-        is_overdue(state, self.ledger.now())
-            && !self.overdue(&queue::load(self.dir()), state).is_empty()
-    }
-
-    fn overdue(&self, queue: &Queue, state: &State) -> Vec<(Timestamp, Command)> {
-        // Replicas refuse an entry that is dated before a checkpoint which lacks it.
-        let signed_at = place::last_signed(self.dir(), state);
-        let floor = signed_at.map_or(state.now, |signed_at| signed_at.max(state.now));
-        queue.overdue(floor, Facts::new(state, self.ledger.now()))
+        is_overdue(state, self.directory.ledger.now())
+            && !overdue(&self.directory, &queue::load(self.directory.dir()), state).is_empty()
     }
 
     /// Records each kept ballot at its signed time, so that an outage doesn't reverse a vote.
-    pub(super) fn record_overdue(&self) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
-        if !is_overdue(&view.state, self.ledger.now())
-            || guards::lacks_signed_entries(self.dir(), &view.state)
+    pub(in crate::node) fn record_overdue(&self) -> Result<(), NodeError> {
+        let view = self.directory.ledger.view()?;
+        if !is_overdue(&view.state, self.directory.ledger.now())
+            || guards::lacks_signed_entries(self.directory.dir(), &view.state)
         {
             return Ok(());
         }
 
         let _collecting = self.collecting.lock();
-        let view = self.ledger.view()?;
-        if !is_overdue(&view.state, self.ledger.now()) {
+        let view = self.directory.ledger.view()?;
+        if !is_overdue(&view.state, self.directory.ledger.now()) {
             return Ok(());
         }
 
-        let queue = queue::load(self.dir());
-        for (at, ballot) in self.overdue(&queue, &view.state) {
+        let queue = queue::load(self.directory.dir());
+        for (at, ballot) in overdue(&self.directory, &queue, &view.state) {
             self.stop_gathering();
             // The signer's own replica reports a ballot that the rules refuse.
             self.write(&[ballot], &queue, Some(at))?;
@@ -370,4 +369,11 @@ fn evidence_in(command: &Command, state: &State) -> Option<Evidence> {
         }
         _ => None,
     }
+}
+
+fn overdue(directory: &Directory, queue: &Queue, state: &State) -> Vec<(Timestamp, Command)> {
+    // Replicas refuse an entry that is dated before a checkpoint which lacks it.
+    let signed_at = place::last_signed(directory.dir(), state);
+    let floor = signed_at.map_or(state.now, |signed_at| signed_at.max(state.now));
+    queue.overdue(floor, Facts::new(state, directory.ledger.now()))
 }

@@ -2,13 +2,14 @@
 
 use std::collections::btree_map::Entry;
 
-use super::parts::Replication;
-use super::{Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::history::{REPLY_BYTES, RestoredEntries, contains, read_batches, rotation_of};
 use crate::keyring;
 use crate::login::{self, HostLogin};
+use crate::node::NodeError;
+use crate::node::facades::Replication;
+use crate::node::host_writer::HostWriter;
 use crate::protocol::role::Reason;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::known_checkpoint;
@@ -19,18 +20,17 @@ use althing::keys::{JournalError, MlDsaVerifier};
 use althing::ledger::LedgerView;
 use althing::ledger::signing::SignError;
 use althing::rules::tree_head::TreeHead;
-use althing::storage::LedgerFiles;
 use althing::{Action, Checkpoint, NodeId, ProposalStatus, PublicKey, Signed, Timestamp};
 
 impl Replication<'_> {
     /// The next lines after an entry, in whole batches.
     pub fn entries(&self, after: u64) -> Result<Vec<u8>, NodeError> {
-        let head = self.node.ledger.view()?.head.seq;
+        let head = self.node.directory.ledger.view()?.head.seq;
         if after > head {
             let detail = format!("expected an entry up to {head}, found {after}");
             return Err(Reason::Ahead.because(detail));
         }
-        Ok(read_batches(&self.node.files(), after, head, head, REPLY_BYTES)?.0)
+        Ok(read_batches(&self.node.directory.files(), after, head, head, REPLY_BYTES)?.0)
     }
 
     /// As [`entries`](Self::entries), for a key that may no longer be valid. It reads up to its member's removal or its
@@ -40,15 +40,22 @@ impl Replication<'_> {
         login: &Signed<HostLogin>,
         after: u64,
     ) -> Result<Vec<u8>, NodeError> {
-        let view = self.node.ledger.view()?;
+        let view = self.node.directory.ledger.view()?;
         let head = view.head.seq;
-        let Some(node) = self.node.identify(login, &view)? else {
+        let Some(node) = self.node.writer.identify(login, &view)? else {
             // Once there is nothing left to read, a refusal makes the machine try its next key.
-            let rotation = self.node.rotation_of(&login.content().key, &view)?;
+            let rotation = self.node.writer.rotation_of(&login.content().key, &view)?;
             let until = rotation
                 .filter(|entry| *entry > after)
                 .ok_or_else(no_member)?;
-            return Ok(read_batches(&self.node.files(), after, until, head, REPLY_BYTES)?.0);
+            return Ok(read_batches(
+                &self.node.directory.files(),
+                after,
+                until,
+                head,
+                REPLY_BYTES,
+            )?
+            .0);
         };
         if view.state.members.present(node).is_some() {
             return self.entries(after);
@@ -60,26 +67,35 @@ impl Replication<'_> {
         });
         let decided = removal.and_then(|proposal| proposal.ended.as_ref());
         let until = decided.map_or(0, |decided| decided.entry + 1);
-        Ok(read_batches(&self.node.files(), after, until, head, REPLY_BYTES)?.0)
+        Ok(read_batches(
+            &self.node.directory.files(),
+            after,
+            until,
+            head,
+            REPLY_BYTES,
+        )?
+        .0)
     }
 
     /// The current member that signed a login. The caller checks the audience.
     pub fn log_in(&self, login: &Signed<HostLogin>) -> Result<NodeId, NodeError> {
-        let view = self.node.ledger.view()?;
-        let member = self.node.identify(login, &view)?.ok_or_else(no_member)?;
+        let view = self.node.directory.ledger.view()?;
+        let member = self
+            .node
+            .writer
+            .identify(login, &view)?
+            .ok_or_else(no_member)?;
         view.state.members.present(member).ok_or_else(no_member)?;
         if !login::repeats_host_time(login.content().at) {
-            self.node.heard_from(member, login.content().at, &view);
+            self.node
+                .writer
+                .heard_from(member, login.content().at, &view);
         }
         Ok(member)
     }
 }
 
-impl Node {
-    pub(super) fn files(&self) -> LedgerFiles {
-        LedgerFiles::of_dir(self.dir())
-    }
-
+impl HostWriter {
     /// Verifies a login under a key that the ledger has registered. Returns the member, current or former, whose heads
     /// that key signs now.
     fn identify(
@@ -87,7 +103,7 @@ impl Node {
         login: &Signed<HostLogin>,
         view: &LedgerView,
     ) -> Result<Option<NodeId>, NodeError> {
-        let (HostLogin { at, key, .. }, now) = (login.content(), self.ledger.now());
+        let (HostLogin { at, key, .. }, now) = (login.content(), self.directory.ledger.now());
         if !agree(*at, now) {
             return Err(NodeError::misdated_login(*at, now));
         }
@@ -108,32 +124,31 @@ impl Node {
             match rotations.entry((view.state.term, key.fingerprint())) {
                 Entry::Occupied(known) => *known.get(),
                 Entry::Vacant(slot) => {
-                    *slot.insert(rotation_of(key, &self.files(), view.head.seq)?)
+                    *slot.insert(rotation_of(key, &self.directory.files(), view.head.seq)?)
                 }
             },
         )
     }
 
-    /// The latest checkpoint. The host signs its head and adds the valid signatures in `cosigned`, and a replica
-    /// returns the one that it has from the host.
-    ///
-    /// # Errors
-    /// If the host can't sign, the replica has no checkpoint yet, or the installation is waiting after a restore.
-    pub fn checkpoint(&self, cosigned: Option<Checkpoint>) -> Result<Checkpoint, NodeError> {
+    /// Implements `Node::checkpoint`.
+    pub(in crate::node) fn checkpoint(
+        &self,
+        cosigned: Option<Checkpoint>,
+    ) -> Result<Checkpoint, NodeError> {
         // Even the stored checkpoint would let a replica take the backup for the current ledger.
         self.check_not_restored()?;
-        if self.role() == Role::ClusterNode {
-            self.await_attestations()?;
+        if self.directory.role() == Role::ClusterNode {
+            self.directory.await_attestations()?;
         }
-        if !self.is_host() {
+        if !self.directory.is_host() {
             let detail = "this server has no checkpoint from the host or the cluster yet";
-            return known_checkpoint(self.dir())
+            return known_checkpoint(self.directory.dir())
                 .ok_or_else(|| Reason::NoCheckpoint.because(detail));
         }
 
         let signed = self
             .collect_ballots()
-            .and_then(|()| self.sign_head(cosigned.clone(), self.now()));
+            .and_then(|()| self.sign_head(cosigned.clone(), self.directory.now()));
         if let (Some(given), Ok(all)) = (cosigned, &signed) {
             self.note_cosigners(&given, all)?;
         }
@@ -147,11 +162,11 @@ impl Node {
                     Some(Reason::Behind | Reason::Unfinished | Reason::Starting)
                 ) =>
             {
-                known_checkpoint(self.dir()).ok_or(error)
+                known_checkpoint(self.directory.dir()).ok_or(error)
             }
             // A candidate's key signs no more heads of this term, but members have to join in order to elect it.
-            Err(error) if matches!(Candidacy::of(self.dir()), Ok(Some(_))) => {
-                known_checkpoint(self.dir()).ok_or(error)
+            Err(error) if matches!(Candidacy::of(self.directory.dir()), Ok(Some(_))) => {
+                known_checkpoint(self.directory.dir()).ok_or(error)
             }
             signed => signed,
         }
@@ -159,7 +174,7 @@ impl Node {
 
     /// Notes the members who have just cosigned `given`: each confirms the clock, and reports the size of its replica.
     fn note_cosigners(&self, given: &Checkpoint, all: &Checkpoint) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
+        let view = self.directory.ledger.view()?;
         for member in view.state.head_signers() {
             // Only a verified signature ends up in `all`.
             if let Some(signature) = given.cosignature_of(member.node, &member.key)
@@ -185,11 +200,19 @@ impl Node {
         // signed.
         let mut heads = self.heads.lock();
         loop {
-            let view = self.ledger.view()?;
+            let view = self.directory.ledger.view()?;
             self.check_history(&view.state)?;
-            keyring::refresh(&mut heads.key, self.settings.keys.as_ref(), &view.state)?;
-            if self.is_host() {
-                keyring::follow_host(&mut heads.key, self.settings.keys.as_ref(), &view.state)?;
+            keyring::refresh(
+                &mut heads.key,
+                self.directory.settings.keys.as_ref(),
+                &view.state,
+            )?;
+            if self.directory.is_host() {
+                keyring::follow_host(
+                    &mut heads.key,
+                    self.directory.settings.keys.as_ref(),
+                    &view.state,
+                )?;
             }
 
             let signed = match cosigned.clone() {
@@ -200,7 +223,7 @@ impl Node {
                 Ok(checkpoint) => return Ok(checkpoint),
                 // Another process on this machine has signed a later head meanwhile.
                 Err(SignError::Journal(JournalError::CheckpointSigned { .. }))
-                    if self.ledger.view()?.head != view.head =>
+                    if self.directory.ledger.view()?.head != view.head =>
                 {
                     continue;
                 }
@@ -211,7 +234,7 @@ impl Node {
                 JournalError::CheckpointSigned { signed, .. }
                 | JournalError::NoConsistency { signed, .. },
             ) = &error
-                && !contains(&view, &self.files(), *signed)?
+                && !contains(&view, &self.directory.files(), *signed)?
             {
                 self.report_missing(
                     &TreeHead {
@@ -223,7 +246,7 @@ impl Node {
                 self.check_history(&view.state)?;
             }
 
-            if self.settings.keys.is_some() {
+            if self.directory.settings.keys.is_some() {
                 // Its journal may have been replaced: open it again next time.
                 heads.key = None;
             }
@@ -241,15 +264,15 @@ impl Node {
         };
         let detail =
             format!("it signed {size} entries, and its ledger of {here} doesn't contain them");
-        self.local().report(fault, signed, &detail);
+        self.directory.local().report(fault, signed, &detail);
     }
 
     /// Accepts entries that this host signed and then lost. Returns how many entries it has now.
-    pub(super) fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
+    pub(in crate::node) fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
         // The entries may be missing only from the cache.
-        self.catch_up_with_database();
-        let _changing = self.changing.lock();
-        let view = self.ledger.view()?;
+        self.directory.catch_up_with_database();
+        let _changing = self.directory.changing.lock();
+        let view = self.directory.ledger.view()?;
         let is_longer = |shown: &Checkpoint| {
             shown.head().origin.ledger == view.state.ledger
                 && shown.head().origin.term >= view.state.term
@@ -258,7 +281,7 @@ impl Node {
         let Some(shown) = offered
             .checkpoint()
             .filter(is_longer)
-            .filter(|_| self.is_host())
+            .filter(|_| self.directory.is_host())
         else {
             return Ok(view.head.seq);
         };
@@ -273,23 +296,23 @@ impl Node {
         }
 
         if let Some(lines) = lines {
-            let mut replica = self.replica();
-            self.with(&mut replica, |replica| {
-                Ok(match self.ledger.database() {
+            let mut replica = self.directory.replica();
+            self.directory.with(&mut replica, |replica| {
+                Ok(match self.directory.ledger.database() {
                     Some(database) => replica.copy.store_through(database, view.head, lines),
                     None => replica.copy.store(view.head, lines),
                 }?)
             })?;
             // Go back to the offered checkpoint. One that was signed since the restore is void, and its later date
             // would rule out the ballots from the outage.
-            if self.ledger.view()?.tree_head() == *shown.head() {
+            if self.directory.ledger.view()?.tree_head() == *shown.head() {
                 self.heads.lock().return_to(&shown)?;
             }
         }
-        Ok(self.ledger.view()?.head.seq)
+        Ok(self.directory.ledger.view()?.head.seq)
     }
 }
 
-pub(super) fn no_member() -> NodeError {
+pub(in crate::node) fn no_member() -> NodeError {
     Reason::NoMember.because("no member signs heads of this ledger with this key")
 }

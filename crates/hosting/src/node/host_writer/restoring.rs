@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use super::parts::Replication;
-use super::{Node, NodeError};
 use crate::history::Seen;
+use crate::node::NodeError;
+use crate::node::facades::Replication;
+use crate::node::host_writer::HostWriter;
 use crate::protocol::facts::Facts;
 use crate::protocol::restore::{Heard, PeerReport};
 use crate::protocol::role::Reason;
@@ -17,7 +18,7 @@ use althing::ledger::LedgerView;
 
 /// What each replica has last reported about its ledger, by its key in the roster.
 #[derive(Debug, Default)]
-pub(super) struct Claims(BTreeMap<String, Claim>);
+pub(in crate::node) struct Claims(BTreeMap<String, Claim>);
 
 #[derive(Debug, Clone, Copy)]
 enum Claim {
@@ -29,7 +30,7 @@ enum Claim {
 
 impl Claims {
     /// Notes that a replica has `entries` entries. `here` is the size of the host's own ledger.
-    pub(super) fn note_size(&mut self, replica: &ReplicaId, entries: u64, here: u64) {
+    pub(in crate::node) fn note_size(&mut self, replica: &ReplicaId, entries: u64, here: u64) {
         let key = replica.key();
         // A size replaces a member's exact claim only if it shows entries that neither that claim nor the host has. A
         // restored member requests the entries after its backup, although it has seen more.
@@ -39,7 +40,7 @@ impl Claims {
         }
     }
 
-    pub(super) fn note_exact(&mut self, replica: &ReplicaId, seen: Seen) {
+    pub(in crate::node) fn note_exact(&mut self, replica: &ReplicaId, seen: Seen) {
         self.0.insert(replica.key(), Claim::Exact(seen));
     }
 }
@@ -47,14 +48,14 @@ impl Claims {
 impl Replication<'_> {
     /// Fails while the installation waits after a restore, and so must not vouch for its ledger.
     pub fn check_not_restored(&self) -> Result<(), NodeError> {
-        self.node.check_not_restored()
+        self.node.writer.check_not_restored()
     }
 }
 
-impl Node {
-    pub(crate) fn check_not_restored(&self) -> Result<(), NodeError> {
+impl HostWriter {
+    pub(in crate::node) fn check_not_restored(&self) -> Result<(), NodeError> {
         self.check_not_moved()?;
-        if restored::is_waiting(self.dir()) {
+        if restored::is_waiting(self.directory.dir()) {
             let detail =
                 "the installation was restored from a backup, and its peers have not reported yet";
             return Err(Reason::Restored.because(detail));
@@ -63,8 +64,8 @@ impl Node {
     }
 
     /// Fails if a final backup has disabled this installation.
-    pub(super) fn check_not_moved(&self) -> Result<(), NodeError> {
-        if self.local().has(Fault::Moved) {
+    pub(in crate::node) fn check_not_moved(&self) -> Result<(), NodeError> {
+        if self.directory.local().has(Fault::Moved) {
             return Err(Reason::Moved.because("this installation was disabled by its final backup"));
         }
         Ok(())
@@ -74,10 +75,10 @@ impl Node {
     /// description.
     pub(super) fn is_wait_over(&self, wait: &Wait, view: &LedgerView) -> io::Result<bool> {
         let heard = Heard::Peers(self.reports(wait, view));
-        let awaited = wait.awaited(heard, view, self.dir());
+        let awaited = wait.awaited(heard, view, self.directory.dir());
         // Only a server hears from peers.
-        if !awaited.is_empty() && self.server.is_some() {
-            wait.describe(&awaited, view, self.dir())?;
+        if !awaited.is_empty() && self.directory.server.get().is_some() {
+            wait.describe(&awaited, view, self.directory.dir())?;
         }
         Ok(awaited.is_empty())
     }
@@ -85,8 +86,8 @@ impl Node {
     fn reports(&self, wait: &Wait, view: &LedgerView) -> Vec<(String, PeerReport)> {
         let state = &view.state;
         let was_elected = wait.spans_election(state);
-        let tokens = Tokens::load(self.dir());
-        let facts = Facts::new(state, self.now());
+        let tokens = Tokens::load(self.directory.dir());
+        let facts = Facts::new(state, self.directory.now());
 
         // A host that was elected during its wait needs exact claims, which a replica with a token can't make.
         let counts = |key: &str, member: Option<NodeId>| {
@@ -100,7 +101,7 @@ impl Node {
         if was_elected {
             // The backup is not a host's, so it does not say which members have a replica.
             for (node, member) in state.members.iter() {
-                if member.machine_key.is_some() && !self.speaks_for(node, state) {
+                if member.machine_key.is_some() && !self.directory.speaks_for(node, state) {
                     peers.insert(ReplicaId::Member(node).key());
                 }
             }
@@ -125,7 +126,7 @@ impl Node {
         for (name, claim) in claims {
             let report = match claim {
                 None => PeerReport::Silent,
-                Some(Claim::Exact(seen)) if seen.is_in(view, self.dir()) => {
+                Some(Claim::Exact(seen)) if seen.is_in(view, self.directory.dir()) => {
                     PeerReport::NothingLater
                 }
                 Some(Claim::Exact(seen)) => PeerReport::Ahead(seen.entries),

@@ -1,14 +1,13 @@
 //! The content of an exchange between peers: what to send, and what to do with what arrives.
 
-use std::collections::BTreeSet;
-
-use super::list_exchange::ListExchange;
-use super::parts::Replication;
-use super::requests::no_member;
-use super::{Node, NodeError};
 use crate::heads::{shorten, signers_tag};
-use crate::history::{RestoredEntries, Seen, SeenHash, contains, has_entry, recorded_statements};
-use crate::peers::{AddressBook, Announcement, PeerRequest, StopFeed, SyncMessage};
+use crate::history::{RestoredEntries, Seen, SeenHash, contains, recorded_statements};
+use crate::node::NodeError;
+use crate::node::facades::Replication;
+use crate::node::host_writer::requests::no_member;
+use crate::node::peers::Peers;
+use crate::node::peers::list_exchange::ListExchange;
+use crate::peers::{AddressBook, PeerRequest, StopFeed, SyncMessage};
 use crate::protocol::election::newest_won;
 use crate::protocol::exchange::{Budget, SharedStops, Summary, id_of, tag_of};
 use crate::protocol::facts::Facts;
@@ -16,14 +15,12 @@ use crate::protocol::role::Reason;
 use crate::protocol::versions::needs_upgrade;
 use crate::replica::copy::check_not_future;
 use crate::store::confirmations::{ENROLMENTS, Holdings};
-use crate::store::installation::restored;
 use crate::store::installation::roster::ReplicaId;
 use crate::store::place::{self, followed_host, is_same_url};
-use crate::store::statements::sent;
 use crate::time::{agree, seconds};
 use althing::authorization::{Fault, Role};
 use althing::internal::confirmation::Confirmation;
-use althing::internal::quorum::{is_attested, vouched_at};
+use althing::internal::quorum::vouched_at;
 use althing::internal::stalls::Receiving;
 use althing::ledger::LedgerView;
 use althing::rules::statements::HostElection;
@@ -48,7 +45,7 @@ pub(crate) enum ExchangeMode {
 }
 
 impl ExchangeMode {
-    pub(super) const fn is_full(self) -> bool {
+    pub(in crate::node) const fn is_full(self) -> bool {
         matches!(self, Self::Full | Self::WithUseLists)
     }
 }
@@ -56,28 +53,28 @@ impl ExchangeMode {
 impl Replication<'_> {
     /// Answers a peer's request with what the peer lacks.
     pub fn exchange(&self, request: &PeerRequest) -> Result<SyncMessage, NodeError> {
-        let host_time = self.node.is_host().then(|| self.node.now());
-        let view = self.node.view_for_peers()?;
+        let host_time = self.node.is_host().then(|| self.node.directory.now());
+        let view = self.node.directory.view_for_peers()?;
         let (header, state) = (request.header.content(), &view.state);
-        let message = self.node.open_request(request, state)?;
+        let message = self.node.peers.open_request(request, state)?;
         // A cluster's replicas address whichever node they follow as the host.
         let is_for_cluster = header.to == state.host.node && self.node.role() == Role::ClusterNode;
-        if !is_for_cluster && !self.node.speaks_for(header.to, state) {
+        if !is_for_cluster && !self.node.directory.speaks_for(header.to, state) {
             return Err(for_another());
         }
 
         // For the key that has signed this request, although the request may bring the entry that replaces that key.
-        let poll_token = self.node.poll_token(header.from, state);
-        self.node.heard_from(header.from, header.at, &view);
-        self.node.unpack(&message);
+        let poll_token = self.node.peers.poll_token(header.from, state);
+        self.node.writer.heard_from(header.from, header.at, &view);
+        self.node.peers.unpack(&message);
         self.node
             .peers
             .terms
             .lock()
             .insert(header.from, message.summary.term);
 
-        let view = self.node.view_for_peers()?;
-        if !self.node.speaks_for(header.from, &view.state) {
+        let view = self.node.directory.view_for_peers()?;
+        if !self.node.directory.speaks_for(header.from, &view.state) {
             let seen = message.seen.unwrap_or(Seen {
                 term: message.summary.term,
                 entries: message.summary.entries,
@@ -85,40 +82,49 @@ impl Replication<'_> {
             });
             let replica = ReplicaId::Member(header.from);
             // Note the exact claim before the size, so that the size alone never ends a restored host's wait.
-            self.node.gate.lock().claims.note_exact(&replica, seen);
+            self.node.writer.note_claim(&replica, seen);
             let entries = (seen.term <= view.state.term).then_some(seen.entries);
             self.node
+                .writer
                 .note_replica(&replica, Some(header.version.as_str()), entries);
         }
 
         if self.node.is_host() {
             // While the database is down, the ballots stay with the peer, which offers them again.
-            if self.node.ledger.view().is_ok() {
-                self.node.collect(&message.ballots)?;
-                self.node.note_delivery(header.from);
+            if self.node.directory.ledger.view().is_ok() {
+                self.node.writer.collect(&message.ballots)?;
+                self.node.writer.note_delivery(header.from);
             }
             // A request stays valid for hours, so a replayed one must not count.
-            if message.is_announced && agree(header.at, self.node.now()) {
-                self.node.note_contact(header.from, message.summary.term);
+            if message.is_announced && agree(header.at, self.node.directory.now()) {
+                self.node
+                    .writer
+                    .note_contact(header.from, message.summary.term);
             }
         }
 
-        self.node.refresh_stop_news();
+        self.node.peers.refresh_stop_news();
         let mode = if message.is_urgent {
             ExchangeMode::Urgent
         } else {
             ExchangeMode::Full
         };
         let mut reply = SyncMessage {
-            visitors: self.node.gate.lock().roster.peers(&view.state),
-            ticket: self.node.ticket(header.from),
+            visitors: self.node.writer.served_members(&view.state),
+            ticket: self.node.peers.ticket(header.from),
             poll_token,
             host_time,
             // The host collects ballots from requests only.
             ballots: Vec::new(),
-            ..self.node.pack(&view, Some(&message), header.from, mode)
+            ..self
+                .node
+                .peers
+                .pack(&view, Some(&message), header.from, mode)
         };
-        ListExchange { node: self.node }.answer(&message, &mut reply, &view.state);
+        ListExchange {
+            peers: &self.node.peers,
+        }
+        .answer(&message, &mut reply, &view.state);
         Ok(reply)
     }
 
@@ -151,28 +157,28 @@ impl Replication<'_> {
     }
 
     fn shortened(&self, whole: Checkpoint, caller: Option<NodeId>) -> Checkpoint {
-        let view = self.node.ledger.last_view();
+        let view = self.node.directory.ledger.last_view();
         let short = view.and_then(|view| shorten(&whole, caller, &view.state));
         short.unwrap_or(whole)
     }
 
     /// The complete pending stops, for replicas with a token.
     pub fn stop_feed(&self) -> Result<StopFeed, NodeError> {
-        let view = self.node.view_for_peers()?;
-        let (stops, mut budget) = (self.node.shared_stops(&view), Budget::new());
+        let view = self.node.directory.view_for_peers()?;
+        let (stops, mut budget) = (self.node.directory.shared_stops(&view), Budget::new());
         let statements = stops.feed(&view.state, |vote| {
-            recorded_statements(vote, &self.node.files())
+            recorded_statements(vote, &self.node.directory.files())
         });
 
-        let upstream = match self.node.stored_book().upstream.clone() {
+        let upstream = match self.node.directory.stored_book().upstream.clone() {
             Some((_, upstream)) => Some(upstream),
-            None => self.node.sign_announcement(None, &view.state),
+            None => self.node.peers.sign_announcement(None, &view.state),
         };
-        let published = self.node.published_confirmations();
-        let summary = summary(&view, &stops, &self.node.stored_book(), published);
+        let published = self.node.peers.published_confirmations();
+        let summary = summary(&view, &stops, &self.node.directory.stored_book(), published);
         Ok(StopFeed {
             tag: summary.with_confirmations(stops.complete_tag),
-            confirmations: self.node.confirmations_tag(),
+            confirmations: self.node.confirmations.confirmations_tag(),
             statements: statements
                 .into_iter()
                 .filter(|command| budget.fits(command))
@@ -188,9 +194,9 @@ impl Replication<'_> {
     }
 }
 
-impl Node {
+impl Peers {
     /// Verifies that a current member recently signed the request for this ledger, and returns its message.
-    pub(super) fn open_request(
+    pub(in crate::node) fn open_request(
         &self,
         request: &PeerRequest,
         state: &State,
@@ -208,7 +214,7 @@ impl Node {
             return Err(for_another());
         }
 
-        if seconds(header.at).abs_diff(seconds(self.now())) > REQUEST_WINDOW {
+        if seconds(header.at).abs_diff(seconds(self.directory.now())) > REQUEST_WINDOW {
             return Err(Reason::RequestClock.because(format!(
                 "the request is dated {}: it is old, or one clock is wrong",
                 header.at
@@ -226,176 +232,31 @@ impl Node {
         Ok(message)
     }
 
-    /// Builds a message for the member `to`, with what its last message `theirs` shows that it lacks. A first message,
-    /// without `theirs`, carries no entries or confirmations.
-    pub(super) fn pack(
-        &self,
-        view: &LedgerView,
-        theirs: Option<&SyncMessage>,
-        to: NodeId,
-        mode: ExchangeMode,
-    ) -> SyncMessage {
-        let (state, book, mut budget) = (&view.state, self.book(view), Budget::new());
-        let pooled = self.shared_stops(view);
-        let is_urgent = mode == ExchangeMode::Urgent;
-        let confirmations = if is_urgent {
-            self.published_confirmations()
-        } else {
-            self.confirmations_tag()
-        };
-        let mut message = SyncMessage {
-            summary: summary(view, &pooled, &book, confirmations),
-            is_announced: self.is_announced(),
-            is_urgent,
-            // A file that can't be read must not hold up a stop.
-            seen: restored::missing(self.dir(), view).unwrap_or_default(),
-            has: BTreeSet::new(),
-            is_diverged: false,
-            elections: Vec::new(),
-            entries: None,
-            addresses: Vec::new(),
-            stops: Vec::new(),
-            complete: Vec::new(),
-            ballots: Vec::new(),
-            confirmed: None,
-            confirmations: Vec::new(),
-            use_tag: None,
-            use_dates: None,
-            use_lists: Vec::new(),
-            host_time: None,
-            visitors: Vec::new(),
-            ticket: None,
-            poll_token: None,
-            answered: None,
-        };
-
-        let their_term = theirs.map_or(state.term, |theirs| theirs.summary.term);
-        let later = book
-            .elections
-            .range(their_term.saturating_add(1)..)
-            .rev()
-            .map(|(_, election)| election);
-        message.elections = later
-            .filter(|election| budget.fits(election))
-            .cloned()
-            .collect();
-
-        if state.members.present(to).is_none() && !self.follows_cluster(state) {
-            // A former host that has left the group needs to learn of its successor, and nothing else.
-            return message;
-        }
-
-        let ids = pooled
-            .ids
-            .iter()
-            .cloned()
-            .chain(book.addresses(state).map(id_of));
-        message.has = ids.take(8_000).filter(|id| budget.fits(id)).collect();
-        let is_new = |id: String| theirs.is_none_or(|theirs| !theirs.has.contains(&id));
-
-        // If the histories have forked, assume that the peer has none of this ledger's entries.
-        let mut common = view.head.seq;
-        if let Some(theirs) = theirs {
-            let summary = theirs.summary;
-            message.is_diverged =
-                summary.entries <= view.head.seq && !has_entry(view, &self.files(), summary.head());
-            let has_forked = message.is_diverged || theirs.is_diverged;
-            common = if has_forked { 0 } else { summary.entries };
-        }
-
-        let offer = pooled.offer(common, state, |vote| {
-            recorded_statements(vote, &self.files())
-        });
-        // A peer that is behind still has the recorded statements as pending ones, and would send them back.
-        for id in offer.urgent.iter().chain(&offer.others).map(id_of) {
-            if !is_new(id.clone()) && !message.has.contains(&id) && budget.fits(&id) {
-                message.has.insert(id);
-            }
-        }
-        let fitting = |statements: Vec<Command>, budget: &mut Budget| -> Vec<Command> {
-            let new = statements
-                .into_iter()
-                .filter(|command| is_new(id_of(command)));
-            new.filter(|command| budget.fits(command)).collect()
-        };
-
-        message.complete = pooled.complete();
-        message.complete.retain(|hash| budget.fits(hash));
-        message.stops = fitting(offer.urgent, &mut budget);
-
-        if let Some(theirs) =
-            theirs.filter(|theirs| !message.is_diverged && theirs.summary.entries < view.head.seq)
-        {
-            let signed = place::known_checkpoint(self.dir()).filter(|_| !self.is_host());
-            let entries = signed.and_then(|signed| {
-                RestoredEntries::covered_by(
-                    &shorten(&signed, None, state)?,
-                    &self.files(),
-                    theirs.summary.entries,
-                    view.head.seq,
-                )
-            });
-            message.entries = entries.filter(|entries| budget.fits(entries));
-        }
-
-        message.stops.extend(fitting(offer.others, &mut budget));
-        if to == state.host.node && !self.is_host() {
-            let kept = sent(self.dir())
-                .unwrap_or_default()
-                .into_iter()
-                .map(|sent| sent.command);
-            message.ballots = kept
-                .filter(|command| matches!(command, Command::Vote(_)) && budget.fits(command))
-                .collect();
-        }
-
-        let is_own = |signed: &Signed<Announcement>| self.speaks_for(signed.content().node, state);
-        let addresses = book
-            .addresses(state)
-            .filter(|signed| theirs.is_some() || self.server.is_some() && is_own(signed));
-        message.addresses = addresses
-            .filter(|signed| is_new(id_of(*signed)) && budget.fits(signed))
-            .cloned()
-            .collect();
-
-        match (mode, theirs) {
-            (_, Some(theirs)) if theirs.summary.confirmations == confirmations => {}
-            (ExchangeMode::Full | ExchangeMode::WithUseLists, Some(theirs)) => {
-                self.pack_confirmations(&mut message, theirs, &mut budget)
-            }
-            (ExchangeMode::Enrolments, _) => {
-                self.pack_enrolments(&mut message, theirs, &mut budget)
-            }
-            (ExchangeMode::Full | ExchangeMode::WithUseLists, None) | (ExchangeMode::Urgent, _) => {
-            }
-        }
-        message
-    }
-
     /// Lists the confirmations that are stored here, and adds those that the peer lacks.
-    fn pack_confirmations(
+    pub(super) fn pack_confirmations(
         &self,
         message: &mut SyncMessage,
         theirs: &SyncMessage,
         budget: &mut Budget,
     ) {
-        let own = self.holdings();
+        let own = self.confirmations.holdings();
         message.confirmed = Some(Holdings::clone(&own)).filter(|has| budget.fits(has));
         if let Some(mut has) = theirs.confirmed.clone() {
             has.retain(|stop, ids| own.get(stop).is_none_or(|own| !own.is_subset(ids)));
-            message.confirmations = self.missing_from(&has, budget);
+            message.confirmations = self.confirmations.missing_from(&has, budget);
         }
     }
 
     /// As [`pack_confirmations`](Self::pack_confirmations), for the enrolments alone. A peer of any release answers only
     /// for the stops that the list names. The list is short enough for a first message, which saves a round trip.
-    fn pack_enrolments(
+    pub(super) fn pack_enrolments(
         &self,
         message: &mut SyncMessage,
         theirs: Option<&SyncMessage>,
         budget: &mut Budget,
     ) {
         let own = self
+            .confirmations
             .holdings()
             .get(&ENROLMENTS)
             .cloned()
@@ -409,38 +270,33 @@ impl Node {
             Some(Holdings::from([(ENROLMENTS, own)])).filter(|has| budget.fits(has));
         if let Some(ids) = at_peer {
             let has = Holdings::from([(ENROLMENTS, ids.clone())]);
-            message.confirmations = self.missing_from(&has, budget);
+            message.confirmations = self.confirmations.missing_from(&has, budget);
         }
-    }
-
-    /// Returns whether a cluster has attested the stored checkpoint in the current term.
-    pub(super) fn follows_cluster(&self, state: &State) -> bool {
-        place::known_checkpoint(self.dir()).is_some_and(|known| {
-            known.head().origin.term == state.term && is_attested(&known, state)
-        })
     }
 
     /// Stores the parts of a message that verify. The rest is ignored without blaming the sender, who may only be out
     /// of date.
-    pub(super) fn unpack(&self, message: &SyncMessage) {
+    pub(in crate::node) fn unpack(&self, message: &SyncMessage) {
         let _receiving = Receiving::begin();
         // Stops go first, so that no denial waits for entries to be verified and stored.
         self.receive_stops(&message.stops, &message.complete);
         let _ = self.accept_elections(&message.elections);
         if let Some(entries) = &message.entries {
             let _ = self.accept_entries(entries);
-            self.refresh_stops();
+            self.directory.refresh_stops();
             // The entries may have brought a ballot's proposal, or its signer.
             self.receive_stops(&message.stops, &message.complete);
         }
 
-        self.receive_confirmations(&message.confirmations);
+        self.confirmations
+            .receive_confirmations(&message.confirmations);
         if let Some(view) = self
+            .directory
             .ledger
             .last_view()
             .filter(|_| !message.addresses.is_empty())
         {
-            let _ = AddressBook::update(self.dir(), |book| {
+            let _ = AddressBook::update(self.directory.dir(), |book| {
                 message
                     .addresses
                     .iter()
@@ -450,14 +306,18 @@ impl Node {
     }
 
     pub(super) fn receive_stops(&self, statements: &[Command], complete: &[Digest]) {
-        if self.lacks_any(statements) && self.pool(statements, complete) {
-            self.peers.mark_received();
+        if self.lacks_any(statements) && self.directory.pool(statements, complete) {
+            self.mark_received();
         }
     }
 
     /// Returns whether any of `statements` is not among the pending stops.
     pub(super) fn lacks_any(&self, statements: &[Command]) -> bool {
-        let known = self.ledger.last_view().map(|view| self.shared_stops(&view));
+        let known = self
+            .directory
+            .ledger
+            .last_view()
+            .map(|view| self.directory.shared_stops(&view));
         statements.iter().any(|command| {
             known
                 .as_ref()
@@ -469,9 +329,18 @@ impl Node {
         if elections.is_empty() {
             return Ok(());
         }
-        let (_changing, view) = (self.changing.lock(), self.ledger.view()?);
-        let known = self.book(&view).elections.keys().next_back().copied();
-        let facts = Facts::new(&view.state, self.now());
+        let (_changing, view) = (
+            self.directory.changing.lock(),
+            self.directory.ledger.view()?,
+        );
+        let known = self
+            .directory
+            .book(&view)
+            .elections
+            .keys()
+            .next_back()
+            .copied();
+        let facts = Facts::new(&view.state, self.directory.now());
         let Some(election) = newest_won(elections, known, facts) else {
             return Ok(());
         };
@@ -479,8 +348,8 @@ impl Node {
         let change = election.statement.content();
         // Switch only if this installation hosts, follows the old host, or can't reach its server. A replica that
         // follows a working relay stays there, and the winner's other machines are redirected by their operator.
-        let follows_loser = followed_host(self.dir())?.is_none_or(|followed| {
-            self.local().has(Fault::Unreachable)
+        let follows_loser = followed_host(self.directory.dir())?.is_none_or(|followed| {
+            self.directory.local().has(Fault::Unreachable)
                 || view
                     .state
                     .host
@@ -490,43 +359,46 @@ impl Node {
         });
         if let Some(url) = &change.host.url
             && follows_loser
-            && self.role() != Role::Copy
-            && !self.speaks_for(change.host.node, &view.state)
+            && self.directory.role() != Role::Copy
+            && !self.directory.speaks_for(change.host.node, &view.state)
         {
-            self.follow_winner(url.as_str())?;
+            self.writer.follow_winner(url.as_str())?;
         }
 
-        Ok(AddressBook::update(self.dir(), |book| {
+        Ok(AddressBook::update(self.directory.dir(), |book| {
             drop(book.elections.insert(change.term, election.clone()))
         })?)
     }
 
     fn accept_entries(&self, offered: &RestoredEntries) -> Result<(), NodeError> {
-        if self.role() != Role::Replica {
-            return self.restore(offered).map(drop);
+        if self.directory.role() != Role::Replica {
+            return self.writer.restore(offered).map(drop);
         }
-        let (_changing, view) = (self.changing.lock(), self.ledger.view()?);
+        let (_changing, view) = (
+            self.directory.changing.lock(),
+            self.directory.ledger.view()?,
+        );
         let (Some((lines, state)), Some(signed)) = (offered.verified(&view), offered.checkpoint())
         else {
             return Ok(());
         };
 
-        let followed = followed_host(self.dir())?;
-        self.with(&mut self.receiver.lock(), |replica| {
+        let followed = followed_host(self.directory.dir())?;
+        self.directory.with(&mut self.receiver.lock(), |replica| {
             replica.copy.store(view.head, lines)?;
             let stored = replica.copy.current()?;
             // If the entries remove this member, this reports the fault, as a sync with the host would.
             let _ = replica.copy.check_membership(&stored);
             let at = vouched_at(&signed, &stored.state, &MlDsaVerifier).unwrap_or(u64::MAX);
             if contains(&stored, &replica.copy.files(), signed.head().tree)?
-                && check_not_future(at, self.now()).is_ok()
-                && !place::lacks_attestations(self.dir(), &signed, &stored.state)
+                && check_not_future(at, self.directory.now()).is_ok()
+                && !place::lacks_attestations(self.directory.dir(), &signed, &stored.state)
             {
                 replica.copy.keep_checkpoint(
                     vec![signed.clone()],
                     &signed,
                     &stored.state,
-                    self.now(),
+                    self.directory.now(),
                 )?;
             }
             Ok(())
@@ -539,9 +411,9 @@ impl Node {
             Some(url)
                 if state.term > view.state.term
                     && followed_loser
-                    && !self.speaks_for(state.host.node, &state) =>
+                    && !self.directory.speaks_for(state.host.node, &state) =>
             {
-                self.follow_winner(url.as_str())
+                self.writer.follow_winner(url.as_str())
             }
             _ => Ok(()),
         }
@@ -554,7 +426,7 @@ fn for_another() -> NodeError {
     )
 }
 
-pub(super) fn summary(
+pub(in crate::node) fn summary(
     view: &LedgerView,
     stops: &SharedStops,
     book: &AddressBook,

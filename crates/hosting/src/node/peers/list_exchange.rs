@@ -6,7 +6,8 @@
 
 use serde_json::value::RawValue;
 
-use super::{ExchangeMode, Node, NodeError};
+use crate::node::peers::Peers;
+use crate::node::{ExchangeMode, NodeError};
 use crate::peers::SyncMessage;
 use crate::protocol::exchange::Budget;
 use crate::protocol::facts::Facts;
@@ -20,18 +21,23 @@ use althing::{Digest, State};
 const MAX_ROUNDS: usize = 6;
 
 /// Trades the lists with peers.
-pub(super) struct ListExchange<'a> {
-    pub(super) node: &'a Node,
+pub(in crate::node) struct ListExchange<'a> {
+    pub(in crate::node) peers: &'a Peers,
 }
 
 impl ListExchange<'_> {
     /// A hash that changes whenever the stored lists do.
-    pub(super) fn tag(&self, state: &State) -> Digest {
+    pub(in crate::node) fn tag(&self, state: &State) -> Digest {
         tag_of(&self.store(state).dates())
     }
 
     /// Stores the lists in a request, and adds to its reply what the sender needs.
-    pub(super) fn answer(&self, request: &SyncMessage, reply: &mut SyncMessage, state: &State) {
+    pub(in crate::node) fn answer(
+        &self,
+        request: &SyncMessage,
+        reply: &mut SyncMessage,
+        state: &State,
+    ) {
         if request.use_tag.is_none() && request.use_dates.is_none() {
             return;
         }
@@ -47,29 +53,29 @@ impl ListExchange<'_> {
     }
 
     /// Trades lists with a peer whose `last` reply has named its own.
-    pub(super) fn trade(
+    pub(in crate::node) fn trade(
         &self,
         peer: &Peer,
         connection: &Connection,
         last: &SyncMessage,
     ) -> Result<(), NodeError> {
-        let node = self.node;
+        let peers = self.peers;
         let Some(mut theirs) = last.use_dates.clone() else {
             return Ok(());
         };
         for _ in 0..MAX_ROUNDS {
-            let view = node.view_for_peers()?;
+            let view = peers.directory.view_for_peers()?;
             let store = self.store(&view.state);
             let own = store.dates();
             if own == theirs {
                 break;
             }
 
-            let mut message = node.pack(&view, Some(last), peer.member, ExchangeMode::Full);
+            let mut message = peers.pack(&view, Some(last), peer.member, ExchangeMode::Full);
             message.entries = None;
             message.use_dates = Some(own.clone());
             message.use_lists = missing_from(&theirs, &store, Budget::for_lists(&message));
-            let reply = node.round(peer, connection, &message, ExchangeMode::Full)?;
+            let reply = peers.round(peer, connection, &message, ExchangeMode::Full)?;
 
             let has_gained = self.receive(&reply.use_lists, &view.state).dates() != own;
             let Some(dates) = reply.use_dates else {
@@ -86,7 +92,7 @@ impl ListExchange<'_> {
 
     /// Stores the lists that are valid and new. Each is parsed by itself, so that a bad one costs no other.
     fn receive(&self, offered: &[Box<RawValue>], state: &State) -> UseListStore {
-        let facts = Facts::new(state, self.node.now());
+        let facts = Facts::new(state, self.peers.directory.now());
         let mut store = self.store(state);
         for text in offered {
             if let Ok(signed) = serde_json::from_str(text.get()) {
@@ -98,7 +104,10 @@ impl ListExchange<'_> {
     }
 
     fn store(&self, state: &State) -> UseListStore {
-        UseListStore::open(self.node.dir(), Facts::new(state, self.node.now()))
+        UseListStore::open(
+            self.peers.directory.dir(),
+            Facts::new(state, self.peers.directory.now()),
+        )
     }
 }
 

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::parts::Replication;
-use super::{Node, NodeError};
+use crate::node::NodeError;
+use crate::node::facades::Replication;
+use crate::node::peers::Peers;
 use crate::peers::{OpenPoll, PollReply};
 use crate::protocol::exchange::{Summary, tag_of};
 use crate::protocol::facts::Facts;
@@ -24,12 +25,13 @@ impl<'a> Replication<'a> {
     pub fn news(&self, member: NodeId, ticket: Digest) -> Result<Summary, NodeError> {
         let is_member = self
             .node
+            .directory
             .ledger
             .last_view()
             .is_some_and(|view| view.state.members.present(member).is_some());
         let summary = self.node.peers.summary();
         summary
-            .filter(|_| is_member && self.node.ticket(member) == Some(ticket))
+            .filter(|_| is_member && self.node.peers.ticket(member) == Some(ticket))
             .ok_or_else(wrong_ticket)
     }
 
@@ -47,8 +49,8 @@ impl<'a> Replication<'a> {
             return Ok(summary.into());
         };
 
-        let view = self.node.ledger.last_view();
-        if view.and_then(|view| self.node.poll_token(member, &view.state)) != Some(token) {
+        let view = self.node.directory.ledger.last_view();
+        if view.and_then(|view| self.node.peers.poll_token(member, &view.state)) != Some(token) {
             return Err(wrong_ticket());
         }
         let reply = self.node.peers.published.lock().since(seen);
@@ -62,12 +64,12 @@ impl<'a> Replication<'a> {
     }
 }
 
-impl Node {
+impl Peers {
     /// The credential with which a member polls this server process. It is part of a URL, which proxies log, so it
     /// gives access to hashes only.
     pub(super) fn ticket(&self, member: NodeId) -> Option<Digest> {
         Some(Digest::of(
-            format!("{member} {}", self.server.as_ref()?.secret).as_bytes(),
+            format!("{member} {}", self.directory.server.get()?.secret).as_bytes(),
         ))
     }
 
@@ -75,7 +77,7 @@ impl Node {
     /// that a poll gives nothing to anyone who could not sign an exchange.
     pub(super) fn poll_token(&self, member: NodeId, state: &State) -> Option<Digest> {
         let key = state.members.present(member)?.head_key()?.fingerprint();
-        let secret = self.server.as_ref()?.secret;
+        let secret = self.directory.server.get()?.secret;
         Some(Digest::of(format!("{member} {key} {secret}").as_bytes()))
     }
 
@@ -84,7 +86,7 @@ impl Node {
         if reply.statements.is_empty() {
             return;
         }
-        let _turn = self.peers.arrivals.take_turn(tag_of(&reply.statements));
+        let _turn = self.arrivals.take_turn(tag_of(&reply.statements));
         if !self.lacks_any(&reply.statements) {
             return;
         }
@@ -105,26 +107,28 @@ impl Node {
         complete: &[Digest],
         served: &BTreeSet<NodeId>,
     ) {
-        let Ok(view) = self.latest_view() else {
+        let Ok(view) = self.directory.latest_view() else {
             return;
         };
-        let facts = Facts::new(&view.state, self.ledger.now());
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
         let receive = |queue: &mut Queue| queue.receive(statements, complete, facts);
-        let Some(denied) = queue::deny_new_stops(self.dir(), facts, &receive) else {
+        let Some(denied) = queue::deny_new_stops(self.directory.dir(), facts, &receive) else {
             return;
         };
 
         let pause = head_start(view.state.members.iter().count());
         threads::retry(pause, BETWEEN_LOOKS, || {
-            self.peers.open_polls.has_others_than(served).then_some(())
+            self.open_polls.has_others_than(served).then_some(())
         });
 
         // Store these verdicts rather than count again. The ledger may have moved on, and only a stored verdict lets
         // its denial be removed later.
-        let view = self.ledger.last_view().unwrap_or(view);
-        let facts = Facts::new(&view.state, self.ledger.now());
-        queue::change_stops(self.dir(), facts, |queue| queue.stops.merge(&denied));
-        self.peers.mark_received();
+        let view = self.directory.ledger.last_view().unwrap_or(view);
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
+        queue::change_stops(self.directory.dir(), facts, |queue| {
+            queue.stops.merge(&denied)
+        });
+        self.mark_received();
     }
 }
 

@@ -7,9 +7,10 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use super::{ExchangeMode, Node, Replication};
 use crate::local_error::LocalError;
 use crate::node::NodeError;
+use crate::node::peers::Peers;
+use crate::node::{ExchangeMode, Replication};
 use crate::protocol::links::Peer;
 use crate::store::place::Lock;
 use althing::internal::files;
@@ -27,7 +28,7 @@ const REQUESTS: usize = 3;
 const TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Default)]
-pub(super) struct SecondServer {
+pub(in crate::node) struct SecondServer {
     asked_at: Option<Instant>,
     answered_at: Option<Instant>,
 }
@@ -36,16 +37,20 @@ impl Replication<'_> {
     /// Returns whether the server in this directory has lately found another one at the host's address.
     #[must_use]
     pub fn has_second_server(&self) -> bool {
-        let dir = self.node.dir();
+        let dir = self.node.directory.dir();
         // A server that has ended leaves its mark behind.
         Lock::is_marked(dir, SERVER_LOCK) && !matches!(Lock::attempt(dir, SERVER_LOCK), Ok(Some(_)))
     }
 }
 
-impl Node {
+impl Peers {
     /// On a server whose ledger is in a database, looks for a second one now and then. Returns the warning.
-    pub(super) fn check_for_second_server(&self) -> Option<NodeError> {
-        let server = self.server.as_ref().filter(|_| self.is_cache)?;
+    pub(in crate::node) fn check_for_second_server(&self) -> Option<NodeError> {
+        let server = self
+            .directory
+            .server
+            .get()
+            .filter(|_| self.directory.is_cache)?;
         let mut second = server.second_server.lock();
         if second.asked_at.is_none_or(|at| at.elapsed() >= INTERVAL) {
             if self.reaches_second_server(server.url.as_deref()) {
@@ -55,7 +60,7 @@ impl Node {
             second.answered_at.take_if(|at| at.elapsed() >= MEMORY);
 
             let length = u64::from(second.answered_at.is_some());
-            let file = files::open_lock(&SERVER_LOCK.path(self.dir()), 0o600);
+            let file = files::open_lock(&SERVER_LOCK.path(self.directory.dir()), 0o600);
             // Without the mark, only the server's log has the warning.
             let _ = file.and_then(|file| file.set_len(length));
         }
@@ -66,11 +71,12 @@ impl Node {
 
     /// Asks this server's own address, and the host's address in the ledger.
     fn reaches_second_server(&self, own_url: Option<&str>) -> bool {
-        let Some(view) = self.ledger.last_view() else {
+        let Some(view) = self.directory.ledger.last_view() else {
             return false;
         };
         let host = &view.state.host;
         let own_ticket = self
+            .directory
             .own_member(&view.state)
             .and_then(|member| self.ticket(member));
         let message = self.pack(&view, None, host.node, ExchangeMode::Urgent);

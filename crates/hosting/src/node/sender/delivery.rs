@@ -1,17 +1,15 @@
 //! Works out who has a stop's ballots, from what the servers have replied. Every role and every message about a stop's
 //! way to the other members uses this answer.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::slice;
 use std::sync::Arc;
 
-use parking_lot::Mutex;
-
-use super::parts::Replication;
-use super::{Node, NodeError, NodeReport};
-use crate::peers::SyncMessage;
-use crate::protocol::delivery::{self, Listing, Selection, StopDelivery, UnrecordedStop};
-use crate::protocol::exchange::id_of;
+use crate::node::facades::Replication;
+use crate::node::peers::acknowledgements::key;
+use crate::node::sender::Sender;
+use crate::node::{NodeError, NodeReport};
+use crate::protocol::delivery::{self, Selection, StopDelivery, UnrecordedStop};
 use crate::protocol::facts::Facts;
 use crate::protocol::links::Peer;
 use crate::protocol::statements::{may_be_stop, proposal_of};
@@ -21,40 +19,6 @@ use crate::store::place::{is_node_running, is_same_url};
 use crate::store::queue;
 use althing::{Command, NodeId, State};
 
-/// What this process knows of the servers' copies of its pending stops.
-#[derive(Default)]
-pub(super) struct Acknowledgements {
-    /// By the server's address.
-    listings: Mutex<BTreeMap<String, Listing>>,
-    /// The addresses that have replied since the last attempt to send a stop began.
-    answering: Mutex<BTreeSet<String>>,
-    /// Each running follower holds a clone.
-    followers: Arc<()>,
-}
-
-impl Acknowledgements {
-    pub(super) fn begin_attempt(&self) {
-        self.answering.lock().clear();
-    }
-
-    pub(super) fn is_answering(&self, url: &str) -> bool {
-        self.answering.lock().contains(key(url))
-    }
-
-    /// Returns whether each of `stops` is at a server whose address `counts`.
-    pub(super) fn cover(&self, stops: &[UnrecordedStop], counts: impl Fn(&str) -> bool) -> bool {
-        let listings = self.listings.lock();
-        stops.iter().all(|stop| {
-            let mut servers = listings.iter();
-            servers.any(|(url, listing)| listing.has(stop) && counts(url))
-        })
-    }
-}
-
-fn key(url: &str) -> &str {
-    url.trim_end_matches('/')
-}
-
 impl Replication<'_> {
     /// The names of the members whom a stop that is not in the ledger may not have reached.
     pub fn not_reached(
@@ -63,74 +27,48 @@ impl Replication<'_> {
         stop: &StopProgress,
     ) -> Result<Vec<String>, NodeError> {
         let node = self.node;
-        let unrecorded = node.unrecorded_stops(Selection::Votes(&[stop.proposal]), None)?;
-        Ok(node.not_reached(report, slice::from_ref(stop), &unrecorded))
+        let unrecorded = node
+            .sender
+            .unrecorded_stops(Selection::Votes(&[stop.proposal]), None)?;
+        Ok(node
+            .sender
+            .not_reached(report, slice::from_ref(stop), &unrecorded))
     }
 }
 
-impl Node {
+impl Sender {
     /// Counts a follower as a sender of stops, for as long as it holds the result.
     pub(crate) fn register_follower(&self) -> Arc<()> {
-        Arc::clone(&self.acknowledgements.followers)
-    }
-
-    pub(super) fn note_reply(&self, url: &str, reply: &SyncMessage) {
-        let mut ids = reply.has.clone();
-        ids.extend(reply.stops.iter().map(id_of));
-        let complete = BTreeSet::from_iter(reply.complete.iter().copied());
-        self.note_listing(url, Listing { ids, complete });
-    }
-
-    /// Adds to what the server at `url` is known to have. It stops listing a statement once it has recorded it.
-    pub(super) fn note_listing(&self, url: &str, new: Listing) {
-        let Some(view) = self.ledger.last_view() else {
-            return;
-        };
-        let pending = self.shared_stops(&view);
-        let complete = pending.complete();
-
-        let mut listings = self.acknowledgements.listings.lock();
-        let known = listings.entry(key(url).to_owned()).or_default();
-        known.ids.extend(new.ids);
-        known.ids.retain(|id| pending.ids.contains(id));
-        known.complete.extend(new.complete);
-        known.complete.retain(|hash| complete.contains(hash));
-        drop(listings);
-
-        self.acknowledgements
-            .answering
-            .lock()
-            .insert(key(url).to_owned());
-        self.notify_watcher();
+        Arc::clone(&self.followers)
     }
 
     /// What the ledger lacks of the selected stops, as far as it concerns `member`.
-    pub(super) fn unrecorded_stops(
+    pub(in crate::node) fn unrecorded_stops(
         &self,
         selection: Selection<'_>,
         member: Option<NodeId>,
     ) -> Result<Vec<UnrecordedStop>, NodeError> {
-        let view = self.latest_view()?;
-        let pool = queue::stops(self.dir());
-        let facts = Facts::new(&view.state, self.ledger.now());
+        let view = self.directory.latest_view()?;
+        let pool = queue::stops(self.directory.dir());
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
         Ok(delivery::unrecorded(&pool, selection, member, facts))
     }
 
     /// The stops among `commands` that are pending here or recorded.
-    pub(super) fn submitted_stops(&self, commands: &[Command]) -> Vec<UnrecordedStop> {
-        let Ok(view) = self.latest_view() else {
+    pub(in crate::node) fn submitted_stops(&self, commands: &[Command]) -> Vec<UnrecordedStop> {
+        let Ok(view) = self.directory.latest_view() else {
             return Vec::new();
         };
         // An ordinary vote should not pay for judging the pending stops.
         if !commands.iter().any(|it| may_be_stop(it, &view.state)) {
             return Vec::new();
         }
-        let facts = Facts::new(&view.state, self.ledger.now());
-        delivery::submitted(&queue::stops(self.dir()), commands, facts)
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
+        delivery::submitted(&queue::stops(self.directory.dir()), commands, facts)
     }
 
-    pub(super) fn delivery_of(&self, stops: &[UnrecordedStop]) -> StopDelivery {
-        let Some(view) = self.ledger.last_view() else {
+    pub(in crate::node) fn delivery_of(&self, stops: &[UnrecordedStop]) -> StopDelivery {
+        let Some(view) = self.directory.ledger.last_view() else {
             return StopDelivery::Stranded;
         };
         if stops.is_empty() {
@@ -139,15 +77,17 @@ impl Node {
 
         let own = self.addresses_here(&view.state);
         let is_elsewhere = |url: &str| !own.iter().any(|own| is_same_url(own, url));
-        let is_only_installation = self.is_alone() && !self.is_cache && !has_replicas(self.dir());
-        if is_only_installation || self.acknowledgements.cover(stops, is_elsewhere) {
+        let is_only_installation = self.peers.is_alone()
+            && !self.directory.is_cache
+            && !has_replicas(self.directory.dir());
+        if is_only_installation || self.peers.acknowledgements.cover(stops, is_elsewhere) {
             return StopDelivery::Acknowledged;
         }
 
         if self.is_at_a_server(stops) || self.has_sending_process(stops) {
             return StopDelivery::Sending;
         }
-        if Arc::strong_count(&self.acknowledgements.followers) > 1 {
+        if Arc::strong_count(&self.followers) > 1 {
             return StopDelivery::Following;
         }
         StopDelivery::Stranded
@@ -155,34 +95,35 @@ impl Node {
 
     /// Returns whether any server has listed `stops`, even the one in this directory.
     pub(super) fn is_at_a_server(&self, stops: &[UnrecordedStop]) -> bool {
-        self.acknowledgements.cover(stops, |_| true)
+        self.peers.acknowledgements.cover(stops, |_| true)
     }
 
     /// Returns whether a server or a cluster node in this directory can see `stops`. A wrapper does not count, because
     /// the stop may end it.
     pub(super) fn has_sending_process(&self, stops: &[UnrecordedStop]) -> bool {
-        if self.server.is_some() {
+        if self.directory.server.get().is_some() {
             return true;
         }
-        let is_running = is_node_running(self.dir()) || self.has_server().unwrap_or(false);
+        let is_running =
+            is_node_running(self.directory.dir()) || self.directory.has_server().unwrap_or(false);
         is_running && !self.is_only_in_memory(stops)
     }
 
     /// Returns whether a statement of `stops` would be lost if this process ended now, as on a full disk.
     pub(super) fn is_only_in_memory(&self, stops: &[UnrecordedStop]) -> bool {
-        let Some(view) = self.ledger.last_view() else {
+        let Some(view) = self.directory.ledger.last_view() else {
             return true;
         };
-        let facts = Facts::new(&view.state, self.ledger.now());
-        let unsaved = queue::unsaved_statements(self.dir(), facts);
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
+        let unsaved = queue::unsaved_statements(self.directory.dir(), facts);
         let mut unsaved = unsaved.iter().filter_map(proposal_of);
         unsaved.any(|hash| stops.iter().any(|stop| stop.hash == hash))
     }
 
     /// The addresses under which a server in this directory answers.
     fn addresses_here(&self, state: &State) -> Vec<String> {
-        let mut addresses = Vec::from_iter(self.stored_book().announced_here.clone());
-        if self.is_host() && !self.is_cache {
+        let mut addresses = Vec::from_iter(self.directory.stored_book().announced_here.clone());
+        if self.directory.is_host() && !self.directory.is_cache {
             addresses.extend(state.host.url.as_ref().map(ToString::to_string));
         }
         addresses
@@ -190,7 +131,7 @@ impl Node {
 
     /// The names of the members whom `stops` may not have reached. A member that has reported on all of them has been
     /// reached, by whatever way.
-    pub(super) fn not_reached(
+    pub(in crate::node) fn not_reached(
         &self,
         report: &NodeReport,
         stops: &[StopProgress],
@@ -204,7 +145,7 @@ impl Node {
         } else {
             // What a command records on the host stays there if neither the host's server nor a peer is up.
             match &report.reach {
-                Some(reach) if self.is_host() && !reach.problems.is_empty() => {
+                Some(reach) if self.directory.is_host() && !reach.problems.is_empty() => {
                     reach.not_reached.clone()
                 }
                 _ => Vec::new(),
@@ -213,12 +154,12 @@ impl Node {
         if members.is_empty() || stops.is_empty() {
             return members;
         }
-        let Ok(authorizer) = self.authorizer() else {
+        let Ok(authorizer) = self.directory.authorizer() else {
             return members;
         };
 
         let ids = BTreeSet::from_iter(stops.iter().map(|stop| stop.proposal));
-        let confirmed = self.known_stops(&authorizer, &ids);
+        let confirmed = self.confirmations.known_stops(&authorizer, &ids);
         if confirmed.len() == ids.len() {
             members.retain(|member| !confirmed.iter().all(|stop| stop.has_report_from(member)));
         }
@@ -228,30 +169,36 @@ impl Node {
     /// The names of the members that neither run nor visit a server which has `stops`.
     fn members_without(&self, stops: &[UnrecordedStop]) -> Vec<String> {
         let everyone = vec!["the other members".to_owned()];
-        match self.cluster_status() {
+        match self.directory.cluster_status() {
             Some(Ok(cluster)) => return cluster.quorum.missing,
             Some(Err(_)) => return everyone,
             None => {}
         }
-        let Some(view) = self.ledger.last_view() else {
+        let Some(view) = self.directory.ledger.last_view() else {
             return everyone;
         };
         let state = &view.state;
 
         let has_stops = |peer: &Peer| {
-            self.acknowledgements
+            self.peers
+                .acknowledgements
                 .cover(stops, |url| url == key(&peer.url))
         };
         let Some(reach) = self.reach_through(state, has_stops) else {
             // Without a member's machine key, a replica has no peers to tell.
-            return if self.is_host() { Vec::new() } else { everyone };
+            return if self.directory.is_host() {
+                Vec::new()
+            } else {
+                everyone
+            };
         };
 
         // `Reach` leaves the host out. Its models still have to stop.
         let mut members = reach.not_reached;
-        let is_at_host =
-            self.has_answer_from(|peer| peer.member == state.host.node && has_stops(peer));
-        if !self.is_host() && !is_at_host {
+        let is_at_host = self
+            .peers
+            .has_answer_from(|peer| peer.member == state.host.node && has_stops(peer));
+        if !self.directory.is_host() && !is_at_host {
             members.insert(0, state.members.name_of(state.host.node));
         }
         members

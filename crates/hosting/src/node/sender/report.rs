@@ -6,12 +6,15 @@ use std::sync::atomic::Ordering::SeqCst;
 
 use serde::Serialize;
 
-use super::gate::is_overdue;
-use super::parts::Replication;
-use super::{Node, NodeError};
 use crate::history;
+use crate::node::NodeError;
+use crate::node::confirmations::outcomes::remaining_grants;
+use crate::node::facades::Replication;
+use crate::node::host_writer::gate::is_overdue;
+use crate::node::sender::Sender;
 use crate::protocol::facts::Facts;
 use crate::protocol::links::Peer;
+use crate::protocol::statements::proposal_of;
 use crate::protocol::statements::{describe, is_recorded};
 use crate::protocol::stops::{StopProgress, StopState, progress_of, progress_of_all};
 use crate::published::compare_published;
@@ -21,8 +24,7 @@ use crate::store::queue;
 use crate::store::statements::{SentStatement, dropped_statements, sent};
 use althing::authorization::{Authorizer, DroppedDecision, Fault, Role};
 use althing::internal::side_files::{EVIDENCE, LAST_SHARED, REPLICAS};
-use althing::rules::grants::CheckReason;
-use althing::{Checkpoint, Command, Digest, GrantId, GrantKind, Head, NodeId, State, Subject};
+use althing::{Checkpoint, Command, Digest, Head, NodeId, State};
 
 /// The statements and peers of an installation.
 #[derive(Debug, Serialize)]
@@ -77,11 +79,17 @@ impl Replication<'_> {
     #[must_use]
     pub fn host_absence(&self, state: &State) -> Option<HostAbsence> {
         let node = self.node;
-        let followed = node.followed_url()?;
-        if let Some((_, election)) = node.stored_book().elections.range(state.term..).next_back() {
+        let followed = node.directory.followed_url()?;
+        if let Some((_, election)) = node
+            .directory
+            .stored_book()
+            .elections
+            .range(state.term..)
+            .next_back()
+        {
             let winner = &election.statement.content().host;
             if let Some(url) = &winner.url
-                && node.speaks_for(winner.node, state)
+                && node.directory.speaks_for(winner.node, state)
                 && !place::is_same_url(url.as_str(), &followed)
             {
                 return Some(HostAbsence::Replaced(url.to_string()));
@@ -95,13 +103,13 @@ impl Replication<'_> {
     pub fn compare_published(&self) -> Result<(), NodeError> {
         if self.node.is_host()
             || self.node.role() == Role::ClusterNode
-            || self.node.options.is_offline
+            || self.node.directory.options.is_offline
         {
             return Ok(());
         }
         Ok(compare_published(
-            &self.node.replica().copy,
-            &self.node.ledger.view()?.state,
+            &self.node.directory.replica().copy,
+            &self.node.directory.ledger.view()?.state,
         )?)
     }
 
@@ -110,11 +118,11 @@ impl Replication<'_> {
     #[must_use]
     pub fn unrecorded_fork(&self, state: &State) -> Option<(NodeId, PathBuf)> {
         // A file that can't be read proves nothing.
-        let text = EVIDENCE.read(self.node.dir()).ok()??;
+        let text = EVIDENCE.read(self.node.directory.dir()).ok()??;
         let proof = serde_json::from_str(&text).ok()?;
         match &proof {
             Command::Accuse(evidence) if !is_recorded(&proof, state) => {
-                Some((evidence.node(), EVIDENCE.path(self.node.dir())))
+                Some((evidence.node(), EVIDENCE.path(self.node.directory.dir())))
             }
             _ => None,
         }
@@ -123,8 +131,8 @@ impl Replication<'_> {
     /// Returns whether `cursor` is an entry of the current history.
     pub fn has_entry(&self, cursor: Head) -> Result<bool, NodeError> {
         Ok(history::has_entry(
-            &*self.node.ledger.view()?,
-            &self.node.files(),
+            &*self.node.directory.ledger.view()?,
+            &self.node.directory.files(),
             cursor,
         ))
     }
@@ -133,38 +141,40 @@ impl Replication<'_> {
     /// counts as replaced too, unless this installation knows that it may be lagging.
     pub fn is_replaced(&self, cursor: Head) -> Result<bool, NodeError> {
         let lags = [Fault::Unreachable, Fault::LoginRefused, Fault::HostBehind];
-        let may_arrive = cursor.seq > self.node.ledger.view()?.head.seq
+        let may_arrive = cursor.seq > self.node.directory.ledger.view()?.head.seq
             && self.last_shared_entry().is_none()
-            && lags.into_iter().any(|fault| self.node.local().has(fault));
+            && lags
+                .into_iter()
+                .any(|fault| self.node.directory.local().has(fault));
         Ok(!may_arrive && !self.has_entry(cursor)?)
     }
 
     /// The last entry that the current history shares with the one that it replaced on this installation.
     #[must_use]
     pub fn last_shared_entry(&self) -> Option<u64> {
-        LAST_SHARED.load(self.node.dir()).ok()?
+        LAST_SHARED.load(self.node.directory.dir()).ok()?
     }
 }
 
-impl Node {
-    /// What this installation has signed or received that the ledger does not show, and whom a stop would reach, as of
-    /// the last exchanges.
-    ///
-    /// # Errors
-    /// If the ledger has never been read.
-    pub fn report(&self) -> Result<NodeReport, NodeError> {
-        let view = self.latest_view()?;
-        let (state, now, dir) = (&view.state, self.ledger.now(), self.dir());
+impl Sender {
+    /// Implements `Node::report`.
+    pub(in crate::node) fn report(&self) -> Result<NodeReport, NodeError> {
+        let view = self.directory.latest_view()?;
+        let (state, now, dir) = (
+            &view.state,
+            self.directory.ledger.now(),
+            self.directory.dir(),
+        );
         let sent = sent(dir).unwrap_or_default().into_iter();
         let sent = sent.filter(|sent| !is_recorded(&sent.command, state));
         let (evidence, outbox): (Vec<_>, _) =
             sent.partition(|sent| matches!(sent.command, Command::Accuse(_)));
 
         // No server notes its own member's version, and a former host no longer hears of the others' upgrades.
-        let is_tracked = |member| match self.role() {
+        let is_tracked = |member| match self.directory.role() {
             Role::Replica => false,
             Role::Host => member != state.host.node,
-            _ => !self.speaks_for(member, state),
+            _ => !self.directory.speaks_for(member, state),
         };
 
         Ok(NodeReport {
@@ -181,48 +191,46 @@ impl Node {
             pending_stops: self.pending_stops(Facts::new(state, now)),
             reach: self.reach_through(state, |peer| peer.member != state.host.node),
             outdated_replicas: Roster::load(dir).outdated(state, is_tracked),
-            awaits_replicas: self.is_host() && REPLICAS.exists(dir) && is_overdue(state, now),
+            awaits_replicas: self.directory.is_host()
+                && REPLICAS.exists(dir)
+                && is_overdue(state, now),
         })
     }
 
     /// The progress of the stop whose proposal has this hash; `None` if it denies nothing and can no longer be
     /// completed.
-    pub(super) fn stop_progress(&self, proposal: &Digest) -> Option<StopProgress> {
-        let view = self.latest_view().ok()?;
-        let facts = Facts::new(&view.state, self.ledger.now());
-        let mut progress = progress_of(&queue::stops(self.dir()), proposal, facts)?;
-        if let Ok(authorizer) = self.authorizer() {
+    pub(in crate::node) fn stop_progress(&self, proposal: &Digest) -> Option<StopProgress> {
+        let view = self.directory.latest_view().ok()?;
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
+        let mut progress = progress_of(&queue::stops(self.directory.dir()), proposal, facts)?;
+        if let Ok(authorizer) = self.directory.authorizer() {
             note_remaining_grants(&mut progress, &authorizer);
         }
         Some(progress)
     }
 
-    /// Stops enforcing a dropped or pending decision on this installation, as `althing unblock --dropped` does.
-    ///
-    /// # Errors
-    /// If the ledger can't be read, or the directory can't be written.
-    pub fn dismiss(&self, decision: &DroppedDecision) -> Result<(), NodeError> {
-        let view = self.ledger.view()?;
-        let facts = Facts::new(&view.state, self.ledger.now());
-        queue::change_stops(self.dir(), facts, |queue| {
+    /// Implements `Node::dismiss`.
+    pub(in crate::node) fn dismiss(&self, decision: &DroppedDecision) -> Result<(), NodeError> {
+        let view = self.directory.ledger.view()?;
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
+        queue::change_stops(self.directory.dir(), facts, |queue| {
             queue.stops.dismiss(decision.proposal)
         });
-        Ok(self.local().dismiss(decision)?)
+        Ok(self.directory.local().dismiss(decision)?)
     }
 
-    /// Stops reporting the statements that need a new signature, and returns their number.
-    ///
-    /// # Errors
-    /// If their list can't be read or written.
-    pub fn dismiss_lost(&self) -> Result<usize, NodeError> {
+    /// Implements `Node::dismiss_lost`.
+    pub(in crate::node) fn dismiss_lost(&self) -> Result<usize, NodeError> {
         // A list that can't be read would otherwise count as empty.
-        dropped_statements(self.dir())?;
-        Ok(queue::change(self.dir(), |queue| queue.dismiss_lost())?)
+        dropped_statements(self.directory.dir())?;
+        Ok(queue::change(self.directory.dir(), |queue| {
+            queue.dismiss_lost()
+        })?)
     }
 
     fn pending_stops(&self, facts: Facts<'_>) -> Vec<StopProgress> {
-        let mut stops = progress_of_all(&queue::stops(self.dir()), facts);
-        let Ok(authorizer) = self.authorizer() else {
+        let mut stops = progress_of_all(&queue::stops(self.directory.dir()), facts);
+        let Ok(authorizer) = self.directory.authorizer() else {
             return stops;
         };
 
@@ -250,19 +258,20 @@ impl Node {
         carries: impl Fn(&Peer) -> bool,
     ) -> Option<Reach> {
         let host = state.host.node;
-        let is_shared = match self.role() {
+        let is_shared = match self.directory.role() {
             Role::Replica => true,
             Role::ClusterNode => false,
-            _ => REPLICAS.exists(self.dir()),
+            _ => REPLICAS.exists(self.directory.dir()),
         };
         // Finding the member means reading its keys, which a lone host can do without.
-        let own = (is_shared && !self.options.is_offline).then(|| self.own_member(state))??;
+        let own = (is_shared && !self.directory.options.is_offline)
+            .then(|| self.directory.own_member(state))??;
 
         let (mut reached, mut problems) = (BTreeSet::from([own]), Vec::new());
-        if self.server.is_some() && !self.is_host() {
-            reached.extend(self.gate.lock().roster.peers(state));
+        if self.directory.server.get().is_some() && !self.directory.is_host() {
+            reached.extend(self.writer.served_members(state));
         }
-        let (peers, answers) = (self.peer_list(false), self.peers.answers.lock());
+        let (peers, answers) = (self.peers.peer_list(false), self.peers.answers.lock());
         for peer in &peers {
             match answers.get(peer) {
                 Some(Ok(visitors)) if carries(peer) => {
@@ -304,19 +313,12 @@ impl Node {
             problems,
         })
     }
-}
 
-/// The grants by which this installation allows `subject` now, or will once they become valid.
-pub(super) fn remaining_grants(subject: &Subject, authorizer: &Authorizer) -> Vec<GrantId> {
-    let standings = authorizer.standings();
-    let kinds = [GrantKind::Model, GrantKind::Agent].into_iter();
-    let live = kinds.flat_map(|kind| standings.live_grants(kind, subject, authorizer.now()));
-    let remaining = live.filter(|grant| {
-        grant
-            .denials()
-            .all(|cause| cause.reason == CheckReason::NotYetValid)
-    });
-    remaining.map(|grant| grant.id).collect()
+    /// Implements `Node::stop_progress_of`.
+    pub(in crate::node) fn stop_progress_of(&self, commands: &[Command]) -> Option<StopProgress> {
+        let mut proposals = commands.iter().filter_map(proposal_of);
+        proposals.find_map(|hash| self.stop_progress(&hash))
+    }
 }
 
 fn note_remaining_grants(progress: &mut StopProgress, authorizer: &Authorizer) {

@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
-use super::gossip::TIMEOUT;
-use super::submit::BRIEF;
-use super::{ExchangeMode, Node, NodeError};
+use crate::node::sender::Sender;
+use crate::node::timeouts::BRIEF;
+use crate::node::timeouts::PEER_TIMEOUT;
+use crate::node::{ExchangeMode, NodeError};
 use crate::protocol::delivery::{Listing, UnrecordedStop};
 use crate::protocol::exchange::id_of;
 use crate::protocol::facts::Facts;
@@ -39,7 +40,7 @@ enum Recipient {
 
 /// One attempt to give stops to all servers.
 struct Attempt<'a> {
-    node: &'a Node,
+    sender: &'a Sender,
     stops: &'a [UnrecordedStop],
     host: Option<String>,
     /// True if another process here goes on sending, so that nothing depends on this attempt.
@@ -48,7 +49,7 @@ struct Attempt<'a> {
 
 impl Attempt<'_> {
     fn recipients(&self) -> Vec<Recipient> {
-        let peers = self.node.peer_list(false);
+        let peers = self.sender.peers.peer_list(false);
         let host = self.host.iter();
         let unlisted = host.filter(|url| !peers.iter().any(|peer| is_same_url(&peer.url, url)));
         let mut recipients = Vec::from_iter(unlisted.cloned().map(Recipient::Host));
@@ -57,12 +58,12 @@ impl Attempt<'_> {
     }
 
     fn is_acknowledged(&self) -> bool {
-        let acknowledgements = &self.node.acknowledgements;
+        let acknowledgements = &self.sender.peers.acknowledgements;
         acknowledgements.cover(self.stops, |url| acknowledgements.is_answering(url))
     }
 
     fn is_recorded(&self) -> bool {
-        let view = self.node.ledger.last_view();
+        let view = self.sender.directory.ledger.last_view();
         view.is_some_and(|view| self.stops.iter().all(|stop| stop.is_in(&view.state)))
     }
 
@@ -87,23 +88,26 @@ impl Attempt<'_> {
     }
 
     fn exchange_with(&self, peer: &Peer) -> Result<(), NodeError> {
-        let node = self.node;
-        let connection = node
-            .connect_to_peer_with(peer, &node.patient_settings())
-            .inspect_err(|error| node.note_unreachable(peer, error))?;
+        let sender = self.sender;
+        let connection = sender
+            .peers
+            .connect_to_peer_with(peer, &sender.patient_settings())
+            .inspect_err(|error| sender.peers.note_unreachable(peer, error))?;
         let hashes = Vec::from_iter(self.stops.iter().map(|stop| stop.hash));
         // More ballots may follow, such as those on identical stops, so the confirmations have to wait.
         let mode = ExchangeMode::Enrolments;
         self.while_needed(&peer.url, &connection, || {
-            node.exchange_with(peer, &connection, None, &hashes, mode)
+            sender
+                .peers
+                .exchange_with(peer, &connection, None, &hashes, mode)
                 .map(drop)
         })
     }
 
     /// Submits the statements one by one. A failure only means that this server is not known to have them.
     fn submit_to(&self, url: &str) {
-        let node = self.node;
-        let settings = node.patient_settings();
+        let sender = self.sender;
+        let settings = sender.patient_settings();
         let Ok(server) = settings.connect(url) else {
             return;
         };
@@ -126,14 +130,14 @@ impl Attempt<'_> {
             }
 
             if !self.stops.iter().all(|stop| listing.has(stop))
-                && let Ok(feed) = server.stops(None, node.now())
+                && let Ok(feed) = server.stops(None, sender.directory.now())
             {
                 has_replied = true;
                 let complete = feed.statements.iter().filter_map(proposal_of);
                 listing.complete.extend(complete);
             }
             if has_replied {
-                node.note_listing(url, listing);
+                sender.peers.note_listing(url, listing);
             }
         });
     }
@@ -141,82 +145,86 @@ impl Attempt<'_> {
     /// Runs `requests`, and cuts them off if the server is still silent after a short timeout, and no longer needed.
     fn while_needed<T>(&self, url: &str, server: &Connection, requests: impl FnOnce() -> T) -> T {
         let started = Instant::now();
-        let limit = match self.node.breaker() {
-            Some(breaker) => breaker.timeout(url.trim_end_matches('/'), TIMEOUT, true, started),
-            None => TIMEOUT,
+        let limit = match self.sender.directory.breaker() {
+            Some(breaker) => {
+                breaker.timeout(url.trim_end_matches('/'), PEER_TIMEOUT, true, started)
+            }
+            None => PEER_TIMEOUT,
         };
         let is_needless = || {
             started.elapsed() >= limit
-                && !self.node.acknowledgements.is_answering(url)
+                && !self.sender.peers.acknowledgements.is_answering(url)
                 && (self.has_sender || self.is_safe())
         };
-        self.node.cut_off_when(url, server, is_needless, requests)
+        self.sender.cut_off_when(url, server, is_needless, requests)
     }
 }
 
-impl Node {
+impl Sender {
     /// Offers `stops` to the host and to every peer. [`delivery_of`](Self::delivery_of) then says who has them.
-    pub(super) fn send_stops(&self, stops: &[UnrecordedStop]) {
-        if stops.is_empty() || self.options.is_offline {
+    pub(in crate::node) fn send_stops(&self, stops: &[UnrecordedStop]) {
+        if stops.is_empty() || self.directory.options.is_offline {
             return;
         }
         // A server leaves this to its background thread, so that no request waits for a peer.
-        let has_thread = self.server.is_some() && self.settings.executor == Executor::Threads;
+        let has_thread = self.directory.server.get().is_some()
+            && self.directory.settings.executor == Executor::Threads;
         if has_thread {
-            self.refresh_stop_news();
+            self.peers.refresh_stop_news();
             if !self.is_only_in_memory(stops) {
                 return;
             }
         }
 
         let attempt = Attempt {
-            node: self,
+            sender: self,
             stops,
             host: self.forwarding_url(),
             has_sender: self.has_sending_process(stops),
         };
-        self.acknowledgements.begin_attempt();
-        self.notify_watcher();
+        self.peers.acknowledgements.begin_attempt();
+        self.directory.notify_watcher();
 
         let mut asked = BTreeSet::new();
         // The first answers may name more peers.
         for _ in 0..2 {
             let mut recipients = attempt.recipients();
             recipients.retain(|recipient| asked.insert(recipient.clone()));
-            let executor = self.settings.executor;
+            let executor = self.directory.settings.executor;
             executor.map(&recipients, |recipient| attempt.send_to(recipient));
         }
-        self.store_contacts();
+        self.writer.store_contacts();
     }
 
     /// Has the host record the stops in the outbox, and fetches the entries. A slow host gets all the time that it needs
     /// only if `may_take_long`, because it has the ballots already.
-    pub(super) fn record_at_host(&self, may_take_long: bool) -> Result<(), NodeError> {
+    pub(in crate::node) fn record_at_host(&self, may_take_long: bool) -> Result<(), NodeError> {
         let Some(url) = self.forwarding_url() else {
             return Ok(());
         };
         let statements = self.stops_in_outbox()?;
-        if statements.is_empty() || self.has_given_up() {
+        if statements.is_empty() || self.directory.has_given_up() {
             return Ok(());
         }
 
-        let settings = if self.acknowledgements.is_answering(&url) {
+        let settings = if self.peers.acknowledgements.is_answering(&url) {
             self.patient_settings()
         } else {
-            self.settings.within(BRIEF)
+            self.directory.settings.within(BRIEF)
         };
         let host = settings.connect(&url)?;
         let started = Instant::now();
         let is_late = || !may_take_long && started.elapsed() >= PATIENT;
         let submitted = self.cut_off_when(&url, &host, is_late, || {
-            self.with(&mut self.replica(), |replica| {
-                replica
-                    .copy
-                    .submit_each(host.as_ref(), &statements, self.now())
-            })
+            self.directory
+                .with(&mut self.directory.replica(), |replica| {
+                    replica
+                        .copy
+                        .submit_each(host.as_ref(), &statements, self.directory.now())
+                })
         });
-        self.refresh_stops();
-        self.pin_if_new();
+        self.directory.refresh_stops();
+        self.directory.pin_if_new();
 
         let (_, outcomes) = submitted?;
         for outcome in outcomes {
@@ -226,35 +234,38 @@ impl Node {
     }
 
     /// Syncs with a followed server that was too slow for a brief sync.
-    pub(super) fn sync_patiently(&self) -> Result<(), NodeError> {
+    pub(in crate::node) fn sync_patiently(&self) -> Result<(), NodeError> {
         let mut replica = Replica::new(self.patient_settings());
         let (url, host) = replica.followed()?;
-        let synced = self.cut_off_when(&url, &host, || false, || self.sync_host(&mut replica));
-        self.refresh_stops();
+        let synced =
+            self.cut_off_when(&url, &host, || false, || self.peers.sync_host(&mut replica));
+        self.directory.refresh_stops();
         synced.map(drop)
     }
 
     /// The statements of pending stops that were signed here, and that the ledger would take.
     fn stops_in_outbox(&self) -> Result<Vec<Command>, NodeError> {
-        let view = self.latest_view()?;
-        let queue = queue::load(self.dir());
+        let view = self.directory.latest_view()?;
+        let queue = queue::load(self.directory.dir());
         let own = queue.waiting_commands();
-        let mut statements = queue.recordable_stops(Facts::new(&view.state, self.ledger.now()));
+        let mut statements =
+            queue.recordable_stops(Facts::new(&view.state, self.directory.ledger.now()));
         statements.retain(|statement| own.contains(statement));
         Ok(statements)
     }
 
     /// The server to which this installation sends its statements, unless it records them itself.
     pub(super) fn forwarding_url(&self) -> Option<String> {
-        if let Some(url) = self.followed_url() {
+        if let Some(url) = self.directory.followed_url() {
             return Some(url);
         }
         // A copy sends to the host without following it.
-        if !matches!(self.admission(&[]), Ok(Admission::Forward)) {
+        if !matches!(self.writer.admission(&[]), Ok(Admission::Forward)) {
             return None;
         }
         Some(
-            self.ledger
+            self.directory
+                .ledger
                 .last_view()?
                 .state
                 .host
@@ -267,7 +278,10 @@ impl Node {
     fn patient_settings(&self) -> Settings {
         Settings {
             is_patient: true,
-            ..self.settings.within(self.settings.timeout.min(PATIENT))
+            ..self
+                .directory
+                .settings
+                .within(self.directory.settings.timeout.min(PATIENT))
         }
     }
 
@@ -282,15 +296,15 @@ impl Node {
         let sent_at = Instant::now();
         let outcome = threads::watched(requests, |signal| {
             while signal.pause(TICK) {
-                if self.has_given_up() || should_end() {
+                if self.directory.has_given_up() || should_end() {
                     return server.shut_down();
                 }
             }
         });
 
         // The rest of the command must not wait for a server that its user has given up on.
-        if let Some(breaker) = self.breaker()
-            && self.has_given_up()
+        if let Some(breaker) = self.directory.breaker()
+            && self.directory.has_given_up()
         {
             let contact = Contact {
                 has_replied: false,

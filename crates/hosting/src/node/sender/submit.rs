@@ -3,16 +3,18 @@
 
 use std::time::Duration;
 
-use super::gate::is_overdue;
-use super::{Node, NodeError};
 use crate::error::CopyError;
+use crate::node::NodeError;
+use crate::node::SubmitResult;
+use crate::node::host_writer::gate::is_overdue;
+use crate::node::sender::Sender;
+use crate::node::timeouts::BRIEF;
+use crate::protocol::codes;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::situation::Situation;
 use crate::protocol::start::Phase;
-use crate::protocol::statements::{
-    date_after_future_entry, is_anchor, is_last_rotation, may_be_stop,
-};
+use crate::protocol::statements::{date_after_future_entry, is_anchor, is_last_rotation};
 use crate::store::installation::guards::{self, TrustedClock};
 use crate::store::place;
 use crate::store::queue;
@@ -20,44 +22,32 @@ use crate::store::statements::{SentStatement, sent};
 use crate::threads;
 use crate::transport::connection::HostError;
 use althing::authorization::Fault;
+use althing::authorization::Role;
 use althing::internal::ledger::time_after;
-use althing::{Command, Digest, Entry, LedgerError, Refusal, Timestamp};
-
-/// The timeout for a host that is probably down, so that nobody waits for it in an emergency.
-pub(super) const BRIEF: Duration = Duration::from_millis(1_800);
+use althing::{Command, Entry, LedgerError, Refusal, Timestamp};
 
 /// How long a write waits for a starting host: its grace period, and some more.
 const STARTING: Duration = Duration::from_secs(4);
 
-/// The entries that followed from one statement, or why there are none.
-pub(super) type SubmitResult = Result<Vec<Entry>, NodeError>;
-
-impl Node {
-    /// Submits signed statements in order, and returns the entries that they produced. The host records them in one
-    /// write, and a replica stores them all before it sends the first. Freezes and revocations also go to the peers,
-    /// and deny as soon as they have enough approvals. While no server has taken one, this waits up to ten seconds.
-    ///
-    /// # Errors
-    /// The first refusal by the rules or by the guards. The guards refuse statements that would not do what their
-    /// voters intend, such as removing the only member with a server. If the host can't record the statements now, the
-    /// error [`is_kept`](NodeError::is_kept).
-    pub fn submit(&self, commands: &[Command]) -> Result<Vec<Entry>, NodeError> {
+impl Sender {
+    /// Implements `Node::submit`.
+    pub(in crate::node) fn submit(&self, commands: &[Command]) -> Result<Vec<Entry>, NodeError> {
         let outcomes = self.submit_each(commands)?.into_iter();
         Ok(outcomes.collect::<Result<Vec<_>, _>>()?.concat())
     }
 
-    /// As [`submit`](Self::submit), with the entries or the refusal of each statement.
-    ///
-    /// # Errors
-    /// If none of them can be recorded now.
-    pub fn submit_each(
+    /// Implements `Node::submit_each`.
+    pub(in crate::node) fn submit_each(
         &self,
         commands: &[Command],
     ) -> Result<Vec<Result<Vec<Entry>, NodeError>>, NodeError> {
-        self.check_given_time()?;
+        self.directory.check_given_time()?;
         if let [command] = commands
-            && let Some(view) = self.ledger.last_view()
-            && is_last_rotation(command, Facts::new(&view.state, self.ledger.now()))
+            && let Some(view) = self.directory.ledger.last_view()
+            && is_last_rotation(
+                command,
+                Facts::new(&view.state, self.directory.ledger.now()),
+            )
         {
             return Ok(vec![Ok(Vec::new())]);
         }
@@ -65,14 +55,14 @@ impl Node {
         self.guard(commands)?;
 
         // If the statements can't be recorded here at once, the stops among them count as pending stops meanwhile.
-        let mut admission = self.admission(commands)?;
+        let mut admission = self.writer.admission(commands)?;
         let is_refused = matches!(admission, Admission::Refuse(reason) if !reason.is_temporary());
         // A database can hold up a write for a minute, during which checks are still answered.
-        let may_wait = admission != Admission::Record || self.is_cache;
+        let may_wait = admission != Admission::Record || self.directory.is_cache;
         // A replica also sends what it has pooled before, so that a repeat delivers it.
         let has_pooled = may_wait
             && !is_refused
-            && (self.pool(commands, &[]) || admission == Admission::Forward);
+            && (self.directory.pool(commands, &[]) || admission == Admission::Forward);
         let pending = if has_pooled {
             self.submitted_stops(commands)
         } else {
@@ -82,34 +72,34 @@ impl Node {
         let mut deliver = || {
             admission = self.await_start(admission, commands)?;
             match admission {
-                Admission::Record if self.is_cache => self.record_in_database(commands),
-                Admission::Record => self.record(commands),
+                Admission::Record if self.directory.is_cache => self.record_in_database(commands),
+                Admission::Record => self.writer.record(commands),
                 Admission::Forward => self.forward(commands),
-                Admission::Order => self.order(commands),
-                Admission::Keep => self.keep(commands),
+                Admission::Order => self.directory.order(commands),
+                Admission::Keep => self.writer.keep(commands),
                 Admission::Refuse(reason) => Err(self.refuse(commands, reason)?),
             }
         };
         let mut outcomes = if pending.is_empty() {
             deliver()
         } else {
-            let executor = self.settings.executor;
+            let executor = self.directory.settings.executor;
             executor.join(deliver, || self.send_stops(&pending))
         };
 
         if admission == Admission::Record {
             let is_news = match &outcomes {
                 // A slow clock here holds a pending proposal back. The ballots on it still have to count.
-                Ok(each) if each.iter().any(lacks_proposal) => self.pool(commands, &[]),
+                Ok(each) if each.iter().any(lacks_proposal) => self.directory.pool(commands, &[]),
                 // The host's server may be down, and then no replica would fetch the stop that this command has
                 // recorded.
                 Ok(_) => {
-                    self.situation().writes_directly()
-                        && !self.is_alone()
+                    self.directory.situation().writes_directly()
+                        && !self.peers.is_alone()
                         && self.stop_progress_of(commands).is_some()
                 }
                 // A host that can't write can still stop things.
-                Err(_) => self.pool(commands, &[]),
+                Err(_) => self.directory.pool(commands, &[]),
             };
             if is_news {
                 self.send_stops(&self.submitted_stops(commands));
@@ -119,8 +109,8 @@ impl Node {
             }
         }
 
-        self.refresh_stops();
-        self.pin_if_new();
+        self.directory.refresh_stops();
+        self.directory.pin_if_new();
         outcomes
     }
 
@@ -128,9 +118,9 @@ impl Node {
     fn report_pooled_as_kept(&self, commands: &[Command], outcomes: &mut [SubmitResult]) {
         for (command, outcome) in commands.iter().zip(outcomes) {
             if lacks_proposal(outcome)
-                && let Ok(view) = self.latest_view()
-                && queue::load(self.dir())
-                    .recordable_stops(Facts::new(&view.state, self.ledger.now()))
+                && let Ok(view) = self.directory.latest_view()
+                && queue::load(self.directory.dir())
+                    .recordable_stops(Facts::new(&view.state, self.directory.ledger.now()))
                     .contains(command)
             {
                 let reason = Reason::Guarded {
@@ -144,24 +134,21 @@ impl Node {
         }
     }
 
-    /// Checks that a statement would be accepted here, so that a member does not sign in vain.
-    ///
-    /// # Errors
-    /// The reason for which [`submit`](Self::submit) would refuse any statement.
-    pub fn check_writable(&self) -> Result<(), NodeError> {
-        self.check_given_time()?;
-        let admission = self.admission(&[])?;
-        let view = self.ledger.view()?;
+    /// Implements `Node::check_writable`.
+    pub(in crate::node) fn check_writable(&self) -> Result<(), NodeError> {
+        self.directory.check_given_time()?;
+        let admission = self.writer.admission(&[])?;
+        let view = self.directory.ledger.view()?;
         match admission {
-            Admission::Refuse(reason) => Err(self.declined(reason, &view.state)),
+            Admission::Refuse(reason) => Err(self.writer.declined(reason, &view.state)),
             // A host with replicas has its clock confirmed by them.
             Admission::Record
-                if self.options.given_time.is_none()
-                    && TrustedClock::load(self.dir(), &view.state)
-                        .is_none_or(|clock| !clock.counts(self.now())) =>
+                if self.directory.options.given_time.is_none()
+                    && TrustedClock::load(self.directory.dir(), &view.state)
+                        .is_none_or(|clock| !clock.counts(self.directory.now())) =>
             {
-                let now = self.now();
-                let expected = self.ledger.trusts_clock().then_some(now);
+                let now = self.directory.now();
+                let expected = self.directory.ledger.trusts_clock().then_some(now);
                 time_after(view.state.now, now, expected)
                     .map(drop)
                     .map_err(|error| LedgerError::from(error).into())
@@ -170,59 +157,62 @@ impl Node {
         }
     }
 
-    /// On the host, closes the votes whose deadline has passed. In any other role it does nothing.
-    ///
-    /// # Errors
-    /// If the host may not write, or still has to wait for the ballots that replicas kept.
-    pub fn record_deadlines(&self) -> Result<(), NodeError> {
-        self.check_given_time()?;
-        match self.admission(&[])? {
+    /// Implements `Node::record_deadlines`.
+    pub(in crate::node) fn record_deadlines(&self) -> Result<(), NodeError> {
+        self.directory.check_given_time()?;
+        match self.writer.admission(&[])? {
             Admission::Record => {
-                let state = &self.ledger.view()?.state;
-                if is_overdue(state, self.ledger.now()) && self.phase(state) != Phase::Running {
-                    return Err(self.declined(Reason::Starting, state));
+                let state = &self.directory.ledger.view()?.state;
+                if is_overdue(state, self.directory.ledger.now())
+                    && self.writer.phase(state) != Phase::Running
+                {
+                    return Err(self.writer.declined(Reason::Starting, state));
                 }
-                self.record_overdue()?;
-                let at = self.ledger.now().max(self.ledger.view()?.state.now);
-                self.write_deadlines(Some(at))
+                self.writer.record_overdue()?;
+                let at = self
+                    .directory
+                    .ledger
+                    .now()
+                    .max(self.directory.ledger.view()?.state.now);
+                self.writer.write_deadlines(Some(at))
             }
-            Admission::Refuse(reason) => Err(self.declined(reason, &self.ledger.view()?.state)),
+            Admission::Refuse(reason) => Err(self
+                .writer
+                .declined(reason, &self.directory.ledger.view()?.state)),
             // The host or the cluster does that by itself.
             Admission::Forward | Admission::Order | Admission::Keep => Ok(()),
         }
     }
 
-    /// Confirms, for the operator, that the host's clock is right and that it need not wait for any replica, as
-    /// `althing host confirm-time` does. It then records the stops that have waited for that.
-    ///
-    /// # Errors
-    /// If this is not the host, or its directory can't be written.
-    pub fn confirm_time(&self) -> Result<(), NodeError> {
-        let (view, at) = (self.ledger.view()?, self.ledger.now());
-        if self.situation() == Situation::ClusterNode {
-            return Err(self.declined(Reason::ClusterNode, &view.state));
+    /// Implements `Node::confirm_time`.
+    pub(in crate::node) fn confirm_time(&self) -> Result<(), NodeError> {
+        let (view, at) = (self.directory.ledger.view()?, self.directory.ledger.now());
+        if self.directory.situation() == Situation::ClusterNode {
+            return Err(self.writer.declined(Reason::ClusterNode, &view.state));
         }
-        if !self.is_host() {
-            return Err(self.declined(Reason::Copy, &view.state));
+        if !self.directory.is_host() {
+            return Err(self.writer.declined(Reason::Copy, &view.state));
         }
 
         TrustedClock {
             at,
             by_operator: true,
-            is_lone: !guards::has_replicas(self.dir())
-                && TrustedClock::load(self.dir(), &view.state).is_none_or(|clock| clock.is_lone),
+            is_lone: !guards::has_replicas(self.directory.dir())
+                && TrustedClock::load(self.directory.dir(), &view.state)
+                    .is_none_or(|clock| clock.is_lone),
         }
-        .store(self.dir())?;
-        self.ledger.confirm_time();
+        .store(self.directory.dir())?;
+        self.directory.ledger.confirm_time();
 
-        let admission = self.admission(&[])?;
+        let admission = self.writer.admission(&[])?;
         if admission == Admission::Keep {
-            self.record_overdue()?;
-            self.write_deadlines(Some(at.max(view.state.now)))?;
-            self.record_kept(&mut self.replica(), true)?;
+            self.writer.record_overdue()?;
+            self.writer.write_deadlines(Some(at.max(view.state.now)))?;
+            self.writer
+                .record_kept(&mut self.directory.replica(), true)?;
         } else if admission == Admission::Record {
             let facts = Facts::new(&view.state, at);
-            let mut stops = queue::load(self.dir()).recordable_stops(facts);
+            let mut stops = queue::load(self.directory.dir()).recordable_stops(facts);
             stops.retain(|command| command.dated() <= Some(facts.latest_stop_date()));
             if !stops.is_empty() {
                 // A stop that the rules refuse stays pending, and the status says so.
@@ -234,11 +224,11 @@ impl Node {
 
     /// Applies the guards before anything is stored or sent. The host applies them again when it writes.
     fn guard(&self, commands: &[Command]) -> Result<(), NodeError> {
-        let Ok(view) = self.latest_view() else {
+        let Ok(view) = self.directory.latest_view() else {
             return Ok(());
         };
-        let queue = queue::load(self.dir());
-        let facts = Facts::new(&view.state, self.ledger.now());
+        let queue = queue::load(self.directory.dir());
+        let facts = Facts::new(&view.state, self.directory.ledger.now());
         for command in commands {
             if let Some(objection) = queue.objection(command, facts) {
                 return Err(objection.into());
@@ -254,13 +244,13 @@ impl Node {
             // After its first seconds, a server refuses only anchors. That can last a day, and holding each request
             // would make the server look unreachable.
             Admission::Refuse(Reason::Starting)
-                if self.server.is_some() && commands.iter().any(is_anchor) =>
+                if self.directory.server.get().is_some() && commands.iter().any(is_anchor) =>
             {
-                let view = self.ledger.last_view();
-                view.is_some_and(|view| self.phase(&view.state) == Phase::Grace)
+                let view = self.directory.ledger.last_view();
+                view.is_some_and(|view| self.writer.phase(&view.state) == Phase::Grace)
             }
             Admission::Refuse(Reason::Starting) => true,
-            Admission::Keep => self.server.is_some(),
+            Admission::Keep => self.directory.server.get().is_some(),
             _ => false,
         };
         if !must_wait(first) {
@@ -268,9 +258,9 @@ impl Node {
         }
 
         let mut last = first;
-        let limit = self.options.write_timeout.min(STARTING);
+        let limit = self.directory.options.write_timeout.min(STARTING);
         let ready = threads::retry(limit, Duration::from_millis(100), || {
-            match self.admission(commands) {
+            match self.writer.admission(commands) {
                 Ok(admission) if must_wait(admission) => {
                     last = admission;
                     None
@@ -284,7 +274,9 @@ impl Node {
     /// The error for a write that this host refuses. If the reason is temporary and the statements are all pending
     /// stops, they are kept instead, because they count without the host.
     fn refuse(&self, commands: &[Command], reason: Reason) -> Result<NodeError, NodeError> {
-        let refusal = self.declined(reason, &self.latest_view()?.state);
+        let refusal = self
+            .writer
+            .declined(reason, &self.directory.latest_view()?.state);
         if !reason.is_temporary() {
             return Ok(refusal);
         }
@@ -294,8 +286,8 @@ impl Node {
     /// Records `commands`. Other machines may hear of a stop only through the database, so one that the database does
     /// not take is kept until it does.
     fn record_in_database(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
-        self.record(commands).or_else(|failure| {
-            if self.pool(commands, &[]) {
+        self.writer.record(commands).or_else(|failure| {
+            if self.directory.pool(commands, &[]) {
                 self.send_stops(&self.submitted_stops(commands));
             }
             Err(self.keep_stops(commands, failure)?)
@@ -313,40 +305,50 @@ impl Node {
 
     /// Returns whether `commands` are all among the pending stops that the ledger would take.
     fn are_pending(&self, commands: &[Command]) -> Result<bool, NodeError> {
-        let view = self.latest_view()?;
-        let facts = Facts::new(&view.state, self.now());
-        let pending = queue::load(self.dir()).recordable_stops(facts);
+        let view = self.directory.latest_view()?;
+        let facts = Facts::new(&view.state, self.directory.now());
+        let pending = queue::load(self.directory.dir()).recordable_stops(facts);
         Ok(!commands.is_empty() && commands.iter().all(|command| pending.contains(command)))
     }
 
     pub(super) fn add_to_outbox(&self, commands: &[Command]) -> Result<(), NodeError> {
-        let term = self.latest_view()?.state.term;
-        queue::change(self.dir(), |queue| queue.accept(commands, term, self.now()))?;
+        let term = self.directory.latest_view()?.state.term;
+        queue::change(self.directory.dir(), |queue| {
+            queue.accept(commands, term, self.directory.now())
+        })?;
         Ok(())
     }
 
     /// Returns whether this process gives a stop to every server before it asks the host to record it.
-    pub(super) fn sends_stops_first(&self) -> bool {
-        self.server.is_none() && !self.is_cache && self.forwarding_url().is_some()
+    pub(in crate::node) fn sends_stops_first(&self) -> bool {
+        self.directory.server.get().is_none()
+            && !self.directory.is_cache
+            && self.forwarding_url().is_some()
     }
 
     /// Adds a stop's statements to the pending stops, so that they count here and can be [sent](Self::send_stops). Returns false if they
     /// have to be [submitted](Self::submit) instead.
-    pub(super) fn pool_for_sending(&self, commands: &[Command]) -> Result<bool, NodeError> {
-        if !self.sends_stops_first() || self.admission(commands)? != Admission::Forward {
+    pub(in crate::node) fn pool_for_sending(
+        &self,
+        commands: &[Command],
+    ) -> Result<bool, NodeError> {
+        if !self.sends_stops_first() || self.writer.admission(commands)? != Admission::Forward {
             return Ok(false);
         }
-        self.check_given_time()?;
+        self.directory.check_given_time()?;
         self.guard(commands)?;
-        self.pool(commands, &[]);
+        self.directory.pool(commands, &[]);
         self.are_pending(commands)
     }
 
     /// Clocks are never quite the same, so a statement from the near future waits for its date.
     fn await_date(&self, commands: &[Command]) {
-        if let Some(view) = self.ledger.last_view()
-            && date_after_future_entry(commands, Facts::new(&view.state, self.ledger.now()))
-                .is_some()
+        if let Some(view) = self.directory.ledger.last_view()
+            && date_after_future_entry(
+                commands,
+                Facts::new(&view.state, self.directory.ledger.now()),
+            )
+            .is_some()
         {
             return;
         }
@@ -356,11 +358,12 @@ impl Node {
             .filter_map(Command::dated)
             .max()
             .map_or(0, Timestamp::as_micros);
-        let ahead = Duration::from_micros(dated.saturating_sub(self.ledger.now().as_micros()));
+        let ahead =
+            Duration::from_micros(dated.saturating_sub(self.directory.ledger.now().as_micros()));
         if !ahead.is_zero()
-            && ahead <= self.options.write_timeout
-            && self.options.given_time.is_none()
-            && self.is_host()
+            && ahead <= self.directory.options.write_timeout
+            && self.directory.options.given_time.is_none()
+            && self.directory.is_host()
         {
             threads::sleep(ahead);
         }
@@ -368,7 +371,7 @@ impl Node {
 
     fn forward(&self, commands: &[Command]) -> Result<Vec<SubmitResult>, NodeError> {
         let is_in_flight = |sent: &SentStatement| commands.contains(&sent.command);
-        if self.sender.is_locked() && sent(self.dir())?.iter().any(is_in_flight) {
+        if self.outgoing.is_locked() && sent(self.directory.dir())?.iter().any(is_in_flight) {
             // Waiting for the lock would deadlock two servers that follow each other.
             return Err(CopyError::kept(HostError::Unreachable {
                 url: "the host".to_owned(),
@@ -378,12 +381,16 @@ impl Node {
             .into());
         }
 
-        let is_down = self.local().has(Fault::Unreachable);
-        let outcomes = self.with(&mut self.sender.lock(), |replica| {
-            let host = match (place::followed_host(self.dir())?, &replica.copy.view) {
-                (Some(url), _) if is_down => self.settings.within(BRIEF).connect(&url)?,
+        let is_down = self.directory.local().has(Fault::Unreachable);
+        let outcomes = self.directory.with(&mut self.outgoing.lock(), |replica| {
+            let host = match (
+                place::followed_host(self.directory.dir())?,
+                &replica.copy.view,
+            ) {
+                (Some(url), _) if is_down => self.directory.settings.within(BRIEF).connect(&url)?,
                 // A copy sends to the host without following it.
                 (None, Some(view)) => self
+                    .directory
                     .settings
                     .connect(view.state.host.url.as_ref().map_or("", |url| url.as_str()))?,
                 _ => replica.followed()?.1,
@@ -393,17 +400,17 @@ impl Node {
                 host.record_state()?;
                 return replica
                     .copy
-                    .refresh(host.as_ref(), self.now())
+                    .refresh(host.as_ref(), self.directory.now())
                     .map(|_| vec![Ok(Vec::new())]);
             }
 
             let mut submit = || {
                 replica
                     .copy
-                    .submit_each(host.as_ref(), commands, self.now())
+                    .submit_each(host.as_ref(), commands, self.directory.now())
             };
             // A member who watches a stop can end the wait.
-            let submitted = match self.watcher().and_then(|_| self.forwarding_url()) {
+            let submitted = match self.directory.watcher().and_then(|_| self.forwarding_url()) {
                 Some(url) => self.cut_off_when(&url, &host, || false, submit),
                 None => submit(),
             };
@@ -412,20 +419,31 @@ impl Node {
         Ok(outcomes.into_iter().map(|outcome| Ok(outcome?)).collect())
     }
 
-    /// Adds the stops and ballots among `commands` to the pending stops, where they count at once. `complete` names
-    /// those for which the sender has a verdict. Returns whether any was new.
-    pub(super) fn pool(&self, commands: &[Command], complete: &[Digest]) -> bool {
-        let Ok(view) = self.latest_view() else {
-            return false;
-        };
-        if !commands.iter().any(|it| may_be_stop(it, &view.state)) {
+    pub(in crate::node) fn doubts_clock(&self) -> bool {
+        if self.directory.role() != Role::Host {
             return false;
         }
+        let has_jumped = self
+            .directory
+            .ledger
+            .trouble()
+            .is_some_and(|it| it.code == codes::CLOCK_JUMPED);
+        let writable = self.check_writable();
+        has_jumped || writable.is_err_and(|error| error.code() == Reason::Clock.code())
+    }
 
-        let facts = Facts::new(&view.state, self.ledger.now());
-        queue::change_stops(self.dir(), facts, |queue| {
-            queue.receive(commands, complete, facts)
-        })
+    /// Tries to record the deadlines that have passed. Returns `None` if there are none, or this is not the host.
+    pub(in crate::node) fn record_deadlines_for_subscriber(&self) -> Option<()> {
+        let view = self.directory.ledger.view().ok()?;
+        if !is_overdue(&view.state, self.directory.ledger.now())
+            || self.directory.role() != Role::Host
+        {
+            return None;
+        }
+        // No user has asked for this write, so the clock is checked first. Errors are ignored, because a subscriber
+        // that can't write must keep reading what other processes record.
+        let _ = self.check_writable().and_then(|()| self.record_deadlines());
+        Some(())
     }
 }
 

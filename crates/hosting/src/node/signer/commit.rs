@@ -2,8 +2,10 @@
 
 use std::io;
 
-use super::{AlsoSigned, Committed, Plans};
-use crate::node::{Node, NodeError};
+use crate::node::NodeError;
+use crate::node::signer::Plans;
+use crate::node::signer::Signer;
+use crate::node::{AlsoSigned, Committed};
 use althing::internal::plan::Wish;
 use althing::ledger::signing::{JournaledKey, ProposalDraft};
 use althing::plan::{Intent, Plan, PlanStep, Purpose, StatementDraft};
@@ -29,7 +31,7 @@ impl Plans<'_> {
     pub fn sign(self, key: &mut JournaledKey, plan: &Plan) -> Result<Vec<Command>, NodeError> {
         let mut commands = Vec::new();
         for step in &plan.steps {
-            commands.extend(self.node.sign_step(key, plan, step)?.commands);
+            commands.extend(self.signer.sign_step(key, plan, step)?.commands);
         }
         Ok(commands)
     }
@@ -41,22 +43,22 @@ impl Plans<'_> {
         draft: ProposalDraft,
         mut log: impl FnMut(&Command) -> io::Result<()>,
     ) -> Result<ProposalId, NodeError> {
-        let node = self.node;
-        let plan = node.prepare_for(key, &Intent::propose(draft.clone()))?;
-        let (id, committed) = node.submit_proposal(key, &plan, draft, &mut log)?;
+        let signer = self.signer;
+        let plan = signer.prepare_for(key, &Intent::propose(draft.clone()))?;
+        let (id, committed) = signer.submit_proposal(key, &plan, draft, &mut log)?;
         committed.kept.map_or(Ok(id), Err)
     }
 
     /// Extends the member's approval of a stop to identical ones, so that the approvals are not split between them.
     pub fn approve_identical_stops(self, key: &mut JournaledKey) -> Vec<AlsoSigned> {
         let mut twins = Vec::new();
-        self.node
+        self.signer
             .submit_twins(key, false, &mut |_| Ok(()), &mut twins);
         twins
     }
 }
 
-impl Node {
+impl Signer {
     /// Signs and submits a plan that has just been prepared.
     pub(super) fn carry_out(
         &self,
@@ -73,7 +75,9 @@ impl Node {
             }
             Wish::FreezeEverything { .. } => {
                 let (mut committed, votes) = self.submit_plan(key, plan, log)?;
-                let stop = votes.first().and_then(|hash| self.stop_progress(hash));
+                let stop = votes
+                    .first()
+                    .and_then(|hash| self.sender.stop_progress(hash));
                 let summary = self.freeze_of_everything(stop, plan, &committed)?;
                 committed.stop_summary = Some(summary);
                 Ok(committed)
@@ -92,7 +96,7 @@ impl Node {
     ) -> Result<(Committed, Vec<Digest>), NodeError> {
         // A stop succeeds once a server has its ballots, whereas any other plan needs the ledger.
         let is_stop = plan.intent.is_stop();
-        let known = self.latest_view()?.head.seq;
+        let known = self.directory.latest_view()?.head.seq;
         let mut committed = Committed::default();
         let mut votes = Vec::new();
         let submitted = plan.steps.iter().try_for_each(|step| {
@@ -102,7 +106,8 @@ impl Node {
         });
         // A step that has failed must not keep an earlier one on this machine.
         if is_stop {
-            self.deliver_stops(&votes, plan.member, &mut committed)?;
+            self.sender
+                .deliver_stops(&votes, plan.member, &mut committed)?;
         }
         submitted?;
 
@@ -112,14 +117,15 @@ impl Node {
             self.finish_stop(key, plan, known, log, &mut committed);
             // Only now does the ledger show whether the stop has ended the votes that these are about.
             self.submit_extras(key, plan, |it| !it.is_stop(), log, &mut committed);
-            self.check_delivery(&votes, plan.member, &committed)?;
+            self.sender
+                .check_delivery(&votes, plan.member, &committed)?;
         } else {
             self.submit_extras(key, plan, |_| true, log, &mut committed);
             self.submit_twins(key, is_stop, log, &mut committed.also_signed);
         }
 
         // The statements have been sent, so a failed read must not look like a failed stop. `status` has these votes too.
-        let other_stops = Plans::of(self).other_stops(plan.member, &plan.wanted_stops());
+        let other_stops = self.plans().other_stops(plan.member, &plan.wanted_stops());
         committed.other_stops = other_stops.unwrap_or_default();
         Ok((committed, votes))
     }
@@ -153,7 +159,7 @@ impl Node {
         draft: ProposalDraft,
         log: Log<'_>,
     ) -> Result<(ProposalId, Committed), NodeError> {
-        let signed = sign_proposal(key, plan, draft, &mut Plans::of(self).known_votes(plan.at)?)?;
+        let signed = sign_proposal(key, plan, draft, &mut self.plans().known_votes(plan.at)?)?;
         let id = id_of(&signed.vote);
         let mut committed = Committed::default();
         self.submit_step(plan, signed, log, &mut committed)?;
@@ -176,16 +182,16 @@ impl Node {
         }
 
         let is_stop = plan.intent.is_stop();
-        if is_stop && self.pool_for_sending(&signed.commands)? {
+        if is_stop && self.sender.pool_for_sending(&signed.commands)? {
             committed.statements.extend(signed.commands);
             return Ok(());
         }
-        match self.submit(&signed.commands) {
+        match self.sender.submit(&signed.commands) {
             Ok(entries) => committed.entries.extend(entries),
             Err(error) => {
                 let is_on_its_way = if is_stop {
                     // A stop travels to the peers, whatever the host says.
-                    self.stop_progress(&signed.vote).is_some()
+                    self.sender.stop_progress(&signed.vote).is_some()
                         && (error.is_kept() || self.is_pending(id))
                 } else {
                     error.is_kept()
@@ -202,7 +208,7 @@ impl Node {
 
     /// Returns whether the vote that an extra is about is still open. The plan's steps may have ended it.
     fn is_still_open(&self, step: &PlanStep) -> bool {
-        let (Some(vote), Ok(view)) = (&step.vote, self.latest_view()) else {
+        let (Some(vote), Ok(view)) = (&step.vote, self.directory.latest_view()) else {
             return true;
         };
         view.state
@@ -222,15 +228,16 @@ impl Node {
     ) -> AlsoSigned {
         let submitted = self.sign_step(key, plan, step).and_then(|signed| {
             signed.commands.iter().try_for_each(log)?;
-            let is_pooled = is_stop && self.pool_for_sending(&signed.commands)?;
+            let is_pooled = is_stop && self.sender.pool_for_sending(&signed.commands)?;
             if !is_pooled
-                && let Err(error) = self.submit(&signed.commands)
+                && let Err(error) = self.sender.submit(&signed.commands)
                 && !error.is_kept()
             {
                 return Err(error);
             }
             if is_stop {
-                self.send_votes(&[signed.vote], plan.member, &signed.commands)?;
+                self.sender
+                    .send_votes(&[signed.vote], plan.member, &signed.commands)?;
             }
             Ok(id_of(&signed.vote))
         });
@@ -253,8 +260,8 @@ impl Node {
         done: &mut Vec<AlsoSigned>,
     ) {
         // A key that has just been rotated or removed has nothing more to sign. What is left unsigned shows in status.
-        while let Ok(member) = Plans::of(self).member_of(key)
-            && !Plans::of(self).unsigned_stops(member).is_empty()
+        while let Ok(member) = self.plans().member_of(key)
+            && !self.plans().unsigned_stops(member).is_empty()
             && let Ok(plan) = self.prepare(member, &Wish::IdenticalStops.into())
         {
             let untried = plan.all_steps().find(|step| {
@@ -272,7 +279,7 @@ impl Node {
         plan: &Plan,
         step: &PlanStep,
     ) -> Result<SignedStep, NodeError> {
-        let mut state = Plans::of(self).known_votes(plan.at)?;
+        let mut state = self.plans().known_votes(plan.at)?;
         if let Some(StatementDraft::Proposal { content, approval }) = &step.draft {
             let mut signed = sign_proposal(key, plan, ProposalDraft::clone(content), &mut state)?;
             if let Some(reason) = approval {

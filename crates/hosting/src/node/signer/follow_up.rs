@@ -2,7 +2,8 @@
 
 use serde::Serialize;
 
-use super::{Committed, Plans, StopSummary};
+use crate::node::Committed;
+use crate::node::signer::{Plans, StopSummary};
 use crate::node::{NodeError, SyncOptions};
 use crate::protocol::facts::Facts;
 use crate::protocol::stops::KnownStops;
@@ -37,9 +38,9 @@ impl Plans<'_> {
         self,
         work: impl FnOnce(&KnownStops<'_>, &State) -> T,
     ) -> Result<T, NodeError> {
-        let now = self.node.ledger.now();
-        let view = self.node.latest_view()?;
-        let pool = queue::stops(self.node.dir());
+        let now = self.signer.directory.ledger.now();
+        let view = self.signer.directory.latest_view()?;
+        let pool = queue::stops(self.signer.directory.dir());
         let signed = pool.overlay(Facts::new(&view.state.settled(now), now));
         let stops = KnownStops {
             pool: &pool,
@@ -78,15 +79,15 @@ impl Plans<'_> {
 
     /// Fetches what has been signed meanwhile. A stop can't wait, so a failure leaves what is known here.
     pub fn look_again(self, options: SyncOptions) {
-        self.node.catch_up_with_database();
-        let _ = self.node.sync_with(options);
+        self.signer.directory.catch_up_with_database();
+        let _ = self.signer.syncer.sync_with(options);
     }
 
     /// Syncs again if the host has not answered a brief sync, and what is known here leaves the member nothing to approve.
     /// This replica may then lack the subject, or the lift of an earlier stop. Returns whether it has caught up.
     pub fn catch_up_for(self, key: &JournaledKey, intent: &Intent) -> bool {
         let has_steps = || {
-            let plan = self.node.prepare_for(key, intent);
+            let plan = self.signer.prepare_for(key, intent);
             plan.is_ok_and(|plan| !plan.steps.is_empty())
         };
         self.may_have_missed_entries() && !has_steps() && self.catch_up_patiently()
@@ -95,17 +96,17 @@ impl Plans<'_> {
     /// Returns whether this is a replica that neither its host nor a peer has answered.
     #[must_use]
     pub fn may_have_missed_entries(self) -> bool {
-        let node = self.node;
+        let signer = self.signer;
         // A peer follows a slow host with longer timeouts, and has supplied its entries.
-        node.role() == Role::Replica
-            && node.local().has(Fault::Unreachable)
-            && !node.has_answer_from(|peer| !peer.is_followed)
+        signer.directory.role() == Role::Replica
+            && signer.directory.local().has(Fault::Unreachable)
+            && !signer.peers.has_answer_from(|peer| !peer.is_followed)
     }
 
     /// Syncs with a host that may only be slow. Returns whether that has worked.
     #[must_use]
     pub fn catch_up_patiently(self) -> bool {
-        self.node.sync_patiently().is_ok()
+        self.signer.sender.sync_patiently().is_ok()
     }
 
     /// How far the stops in `wanted` have come by now. They have one target, and the member has approved them in `plan`
@@ -115,14 +116,14 @@ impl Plans<'_> {
         plan: &Plan,
         wanted: &[Action],
     ) -> Result<Option<StopSummary>, NodeError> {
-        let node = self.node;
+        let signer = self.signer;
         let member = plan.member;
         let Some(target) = wanted.first().and_then(stop_target) else {
             return Ok(None);
         };
 
-        let now = node.ledger.now();
-        let state = node.signing_state(now)?;
+        let now = signer.directory.ledger.now();
+        let state = signer.signing_state(now)?;
         let mut stops = Vec::new();
         for action in wanted {
             // Revoking one grant stops the subject only if the ledger shows that nothing is left to revoke.
@@ -137,7 +138,7 @@ impl Plans<'_> {
             stops.extend(
                 approved
                     .last()
-                    .and_then(|vote| node.stop_progress(&vote.hash)),
+                    .and_then(|vote| signer.sender.stop_progress(&vote.hash)),
             );
         }
 
@@ -146,7 +147,7 @@ impl Plans<'_> {
             ..Committed::default()
         };
         let FreezeTarget::Subject(subject) = target else {
-            let summary = node.freeze_of_everything(stops.pop(), plan, &committed)?;
+            let summary = signer.freeze_of_everything(stops.pop(), plan, &committed)?;
             return Ok(Some(summary));
         };
         let revoked = wanted.iter().find_map(Action::revokes);
@@ -161,7 +162,7 @@ impl Plans<'_> {
             _ if revoked.is_some() => StopMode::Revoke,
             _ => StopMode::Freeze,
         };
-        let outcome = node.stop_outcome(kind, subject, mode, stops, plan, &committed)?;
+        let outcome = signer.stop_outcome(kind, subject, mode, stops, plan, &committed)?;
         Ok(Some(outcome.summary))
     }
 }

@@ -2,56 +2,63 @@
 
 use std::slice;
 
-use super::Plans;
-use crate::node::{Node, NodeError};
+use crate::node::NodeError;
+use crate::node::sender::admissions::check_invitation;
+use crate::node::signer::Plans;
+use crate::node::signer::Signer;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
 use crate::protocol::stops::{KnownStops, unsigned_twins};
 use crate::store::queue;
 use crate::store::statements::sent;
 use althing::authorization::Fault;
+use althing::internal::guards::Hazard;
 use althing::internal::plan::{PlanError, Planner, add_kept};
 use althing::ledger::signing::SignError;
 use althing::plan::{Caution, Intent, Plan, PlanStep};
+use althing::{Action, Decision};
 use althing::{LedgerError, NodeId, ProposalId, State, Timestamp};
 
-impl Node {
-    /// The state to sign against at `now`: with deadlines applied, and with the pending stops as open proposals.
-    ///
-    /// # Errors
-    /// If the ledger has never been read.
-    pub fn signing_state(&self, now: Timestamp) -> Result<State, NodeError> {
-        let view = self.latest_view()?;
+impl Signer {
+    /// Implements `Node::signing_state`.
+    pub(in crate::node) fn signing_state(&self, now: Timestamp) -> Result<State, NodeError> {
+        let view = self.directory.latest_view()?;
         let settled = view.state.settled(now);
-        Ok(queue::stops(self.dir()).overlay(Facts::new(&settled, now)))
+        Ok(queue::stops(self.directory.dir()).overlay(Facts::new(&settled, now)))
     }
 
-    pub(super) fn plan(
-        &self,
-        planner: &mut Planner<'_>,
-        intent: &Intent,
-    ) -> Result<Plan, NodeError> {
+    fn plan(&self, planner: &mut Planner<'_>, intent: &Intent) -> Result<Plan, NodeError> {
         // A refused intent must not count for the ones that follow it.
         let mut copy = planner.clone();
         let mut plan = copy.plan(intent)?;
         self.check_planned_admissions(copy.signed(), &plan)?;
         if is_recorded_repeat(&plan) {
-            Plans::of(self).check_repeat(plan.steps.first())?;
+            self.plans().check_repeat(plan.steps.first())?;
         }
         *planner = copy;
 
-        if self.local().has(Fault::Unreachable) && waits_for_host(&plan) {
+        if self.directory.local().has(Fault::Unreachable) && waits_for_host(&plan) {
             plan.cautions.push(Caution::HostUnreachable);
         }
-        if self.is_dated_ahead() {
+        if self.directory.is_dated_ahead() {
             plan.cautions.push(Caution::DatedAhead);
         }
 
         for step in plan.steps.iter().filter(|step| step.consequences.is_some()) {
-            let risk = self.cluster_risk(planner.signed(), &step.action);
+            let risk = self.syncer.cluster_risk(planner.signed(), &step.action);
             plan.cautions.extend(risk.map(Caution::Cluster));
         }
         Ok(plan)
+    }
+
+    /// Checks a plan, so that nobody signs in vain.
+    fn check_planned_admissions(&self, state: &State, plan: &Plan) -> Result<(), Hazard> {
+        for step in &plan.steps {
+            if step.vote.is_none() || step.decision() == Some(Decision::Approve) {
+                check_invitation(self.directory.dir(), state, &step.action)?;
+            }
+        }
+        Ok(())
     }
 }
 
@@ -68,10 +75,15 @@ fn waits_for_host(plan: &Plan) -> bool {
 }
 
 impl Plans<'_> {
+    /// Refuses an action that admits a key whose invitation was cancelled.
+    pub fn check_invitation(self, state: &State, action: &Action) -> Result<(), Hazard> {
+        check_invitation(self.signer.directory.dir(), state, action)
+    }
+
     /// Fetches the latest entries, and fails if the host, the database or a quorum of the cluster can't be reached.
     pub fn catch_up(self) -> Result<(), NodeError> {
-        self.node.sync()?;
-        if let Some(status) = self.node.cluster_status().transpose()?
+        self.signer.syncer.sync()?;
+        if let Some(status) = self.signer.directory.cluster_status().transpose()?
             && !status.quorum.has_quorum()
         {
             let reason = Reason::Guarded {
@@ -85,7 +97,7 @@ impl Plans<'_> {
 
     fn add_outbox(self, state: &mut State, now: Timestamp) {
         // A stop must be possible even if the outbox can't be read.
-        for kept in sent(self.node.dir()).unwrap_or_default() {
+        for kept in sent(self.signer.directory.dir()).unwrap_or_default() {
             if self.reader.may_see(&kept.command) {
                 add_kept(state, &kept.command, now);
             }
@@ -99,18 +111,18 @@ impl Plans<'_> {
         now: Timestamp,
         work: impl FnOnce(&mut Planner<'_>) -> T,
     ) -> Result<T, NodeError> {
-        let view = self.node.latest_view()?;
+        let view = self.signer.directory.latest_view()?;
         let ledger = view.state.settled(now).into_owned();
-        let pool = queue::stops(self.node.dir());
+        let pool = queue::stops(self.signer.directory.dir());
         let mut signed = pool.overlay(Facts::new(&ledger, now));
         self.add_outbox(&mut signed, now);
         let stops = KnownStops {
             pool: &pool,
-            facts: Facts::new(&view.state, self.node.ledger.now()),
+            facts: Facts::new(&view.state, self.signer.directory.ledger.now()),
         };
 
         // A stop must be possible even if the installation's other files can't be read.
-        let authorizer = self.node.authorizer().ok();
+        let authorizer = self.signer.directory.authorizer().ok();
 
         // A stop has its own rules for repeats, and must not wait while the kept signatures are verified.
         let kept = if intents.iter().all(Intent::is_stop) {
@@ -130,18 +142,18 @@ impl Plans<'_> {
         member: NodeId,
         intents: &[Intent],
     ) -> Result<Vec<Result<Plan, NodeError>>, NodeError> {
-        let node = self.node;
-        self.with_planner(member, intents, node.ledger.now(), |planner| {
+        let signer = self.signer;
+        self.with_planner(member, intents, signer.directory.ledger.now(), |planner| {
             intents
                 .iter()
-                .map(|intent| node.plan(planner, intent))
+                .map(|intent| signer.plan(planner, intent))
                 .collect()
         })
     }
 
     /// As [`prepare_each`](Self::prepare_each), for one intent.
     pub fn prepare_one(self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
-        self.prepare_at(member, intent, self.node.ledger.now())
+        self.prepare_at(member, intent, self.signer.directory.ledger.now())
     }
 
     pub(super) fn prepare_at(
@@ -151,14 +163,14 @@ impl Plans<'_> {
         now: Timestamp,
     ) -> Result<Plan, NodeError> {
         self.with_planner(member, slice::from_ref(intent), now, |planner| {
-            self.node.plan(planner, intent)
+            self.signer.plan(planner, intent)
         })?
     }
 
     /// The [`signing_state`](Node::signing_state) with the statements that wait for the host. It has every vote that a
     /// plan can name.
     pub fn known_votes(self, now: Timestamp) -> Result<State, NodeError> {
-        let mut state = self.node.signing_state(now)?;
+        let mut state = self.signer.signing_state(now)?;
         self.add_outbox(&mut state, now);
         Ok(state)
     }
@@ -166,8 +178,8 @@ impl Plans<'_> {
     /// The open stops that `member`'s approval of an identical one covers, and that it has yet to sign.
     #[must_use]
     pub fn unsigned_stops(self, member: NodeId) -> Vec<ProposalId> {
-        let now = self.node.ledger.now();
-        let Ok(state) = self.node.signing_state(now) else {
+        let now = self.signer.directory.ledger.now();
+        let Ok(state) = self.signer.signing_state(now) else {
             return Vec::new();
         };
         let twins = unsigned_twins(&state, member, now);

@@ -2,9 +2,9 @@
 //!
 //! The planner applies this rule to proposals, ballots and withdrawals. Key rotations and anchors have no plan.
 
-use super::Plans;
 use crate::local_error::LocalError;
 use crate::node::NodeError;
+use crate::node::signer::Plans;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{keys_rotated_to, proposal_of};
 use crate::store::queue;
@@ -30,7 +30,10 @@ impl Plans<'_> {
     /// `host.trouble` unless this installation has caught up. An entry that it lacks may have undone the earlier
     /// statement, or opened the vote that the member means.
     pub fn check_repeat(self, step: Option<&PlanStep>) -> Result<(), NodeError> {
-        if self.node.has_caught_up(&self.node.authorizer()?) {
+        if self
+            .signer
+            .has_caught_up(&self.signer.directory.authorizer()?)
+        {
             return Ok(());
         }
 
@@ -49,11 +52,11 @@ impl Plans<'_> {
     /// Reads a shared store, which may have recorded an earlier attempt whose reply was lost. A stop does not wait for that,
     /// because it joins an identical one later.
     pub(super) fn read_before_repeat(self, intent: &Intent) -> Result<(), NodeError> {
-        let node = self.node;
-        if !node.is_cache || !intent.avoids_repeats() || self.is_about_stop(intent) {
+        let signer = self.signer;
+        if !signer.directory.is_cache || !intent.avoids_repeats() || self.is_about_stop(intent) {
             return Ok(());
         }
-        node.read_database().map_err(|error| {
+        signer.directory.read_database().map_err(|error| {
             LocalError::RepeatWithoutStore {
                 cause: error.to_string(),
             }
@@ -65,7 +68,9 @@ impl Plans<'_> {
         match &intent.wish {
             Wish::Propose { draft, .. } => draft.action.is_stop(),
             Wish::Vote { proposal, .. } => {
-                let state = self.node.signing_state(self.node.ledger.now());
+                let state = self
+                    .signer
+                    .signing_state(self.signer.directory.ledger.now());
                 state.is_ok_and(|state| {
                     let vote = state.proposals.get(*proposal);
                     vote.is_some_and(|vote| vote.content.action.is_stop())
@@ -77,9 +82,9 @@ impl Plans<'_> {
 
     /// The statements that the ledger lacks and can still record, as far as the reader may see them.
     pub(in crate::node) fn kept_statements(self) -> Result<Vec<Command>, NodeError> {
-        let view = self.node.latest_view()?;
-        let facts = Facts::new(&view.state, self.node.ledger.now());
-        let mut kept = queue::load(self.node.dir()).outgoing(facts);
+        let view = self.signer.directory.latest_view()?;
+        let facts = Facts::new(&view.state, self.signer.directory.ledger.now());
+        let mut kept = queue::load(self.signer.directory.dir()).outgoing(facts);
         kept.retain(|command| self.reader.may_see(command));
         Ok(kept)
     }
@@ -87,7 +92,7 @@ impl Plans<'_> {
     /// The votes on which a ballot with this `decision` waits for the host, oldest first.
     #[must_use]
     pub fn kept_votes(self, decision: Decision) -> Vec<ProposalId> {
-        let kept = queue::load(self.node.dir()).waiting_commands();
+        let kept = queue::load(self.signer.directory.dir()).waiting_commands();
         Vec::from_iter(kept.iter().filter_map(|it| match it {
             Command::Vote(ballot) if ballot.content().decision == decision => {
                 Some(id_of(&ballot.content().proposal))
@@ -102,8 +107,12 @@ impl Plans<'_> {
         signer: &PublicKey,
         new: &PublicKey,
     ) -> Result<Option<EarlierAttempt>, NodeError> {
-        let view = self.node.latest_view()?;
-        let member = view.state.members.with_key(signer).map(|(node, _)| node);
+        let view = self.signer.directory.latest_view()?;
+        let member = view
+            .state
+            .members
+            .with_key(signer)
+            .map(|(signer, _)| signer);
         for command in self.kept_statements()?.into_iter().rev() {
             let Command::RotateKey(signed) = &command else {
                 continue;
@@ -130,14 +139,14 @@ impl Plans<'_> {
     /// # Errors
     /// As [`submit`](crate::Node::submit).
     pub fn resend_proposals(self, proposals: &[ProposalId]) -> Result<(), NodeError> {
-        let view = self.node.latest_view()?;
+        let view = self.signer.directory.latest_view()?;
         let mut kept = self.kept_statements()?;
         kept.retain(|command| {
             let id = proposal_of(command).map(|hash| id_of(&hash));
             id.is_some_and(|id| proposals.contains(&id) && view.state.proposals.get(id).is_none())
         });
         if !kept.is_empty() {
-            self.node.submit(&kept)?;
+            self.signer.sender.submit(&kept)?;
         }
         Ok(())
     }

@@ -1,15 +1,15 @@
 //! Stopping a model or agent.
 
-use super::commit::Log;
-use super::{Committed, StopOutcome};
-use crate::node::{Node, NodeError};
-use crate::protocol::statements::proposal_of;
-use crate::protocol::stops::StopProgress;
+use crate::node::Committed;
+use crate::node::NodeError;
+use crate::node::signer::Signer;
+use crate::node::signer::StopOutcome;
+use crate::node::signer::commit::Log;
 use althing::internal::plan::{StopMode, Wish};
 use althing::ledger::signing::JournaledKey;
 use althing::plan::{Intent, Plan};
 use althing::values::label::Prose;
-use althing::{Command, ProposalId, SubjectName};
+use althing::{ProposalId, SubjectName};
 
 /// What a member asks [`Node::stop`] for.
 #[derive(Debug, Clone)]
@@ -57,20 +57,9 @@ impl From<StopRequest> for Intent {
     }
 }
 
-impl Node {
-    /// Prepares and commits a stop in one step: it approves the open vote on the stop, or proposes the stop and
-    /// approves it. Each member makes the same call, and the stop denies as soon as enough members have, with or
-    /// without the host. Call [`sync`](Self::sync) first, to receive the other members' latest approvals, unless the
-    /// node's health has a warning: a sync waits for as long as a database takes to fail.
-    ///
-    /// Repeat the call until the outcome [is stopped](StopOutcome::is_stopped) and
-    /// [outlasts the program](StopOutcome::outlasts_program). Members who can't see each other's votes each open their own, and a
-    /// ballot that no server has taken stops nothing elsewhere. While none has, the call waits up to ten seconds for one.
-    ///
-    /// # Errors
-    /// If the name is ambiguous, or the key is not a member's. With the code `stop.undelivered`, the approval counts here
-    /// at most: no server has it, and the database or this machine's disk has not taken it.
-    pub fn stop(
+impl Signer {
+    /// Implements `Node::stop`.
+    pub(in crate::node) fn stop(
         &self,
         key: &mut JournaledKey,
         request: &StopRequest,
@@ -89,13 +78,13 @@ impl Node {
         mode: StopMode,
         log: Log<'_>,
     ) -> Result<(Committed, StopOutcome), NodeError> {
-        let (kind, subject) = name.resolve(&self.latest_view()?.state)?;
+        let (kind, subject) = name.resolve(&self.directory.latest_view()?.state)?;
         let (committed, votes) = self.submit_plan(key, plan, log)?;
 
         // A vote has no progress if an identical stop has passed in its place, or if it has ended.
         let stops = votes
             .iter()
-            .filter_map(|hash| self.stop_progress(hash))
+            .filter_map(|hash| self.sender.stop_progress(hash))
             .collect();
         let outcome = self.stop_outcome(kind, subject, mode, stops, plan, &committed)?;
         Ok((committed, outcome))
@@ -103,17 +92,10 @@ impl Node {
 
     /// Returns whether a stop is among the pending stops, and so reaches the peers even if the host did not get it.
     pub(super) fn is_pending(&self, proposal: ProposalId) -> bool {
-        let Ok(report) = self.report() else {
+        let Ok(report) = self.sender.report() else {
             return false;
         };
         let mut pending = report.pending_stops.iter();
         pending.any(|stop| stop.proposal == proposal)
-    }
-
-    /// How far the stop has come that one of `commands` proposes or votes on, for a report after [`submit`](Self::submit).
-    #[must_use]
-    pub fn stop_progress_of(&self, commands: &[Command]) -> Option<StopProgress> {
-        let mut proposals = commands.iter().filter_map(proposal_of);
-        proposals.find_map(|hash| self.stop_progress(&hash))
     }
 }

@@ -1,10 +1,13 @@
 //! Works out how far a member's stop has come. It says "stopped" only of a subject that this installation denies.
 
-use super::stop_uncertainty::StopUncertainty;
-use super::stop_wording::{Headline, Warning};
-use super::{Committed, StopOutcome, StopSummary};
-use crate::node::report::{NodeReport, remaining_grants};
-use crate::node::{Node, NodeError};
+use crate::node::Committed;
+use crate::node::NodeError;
+use crate::node::confirmations::outcomes::remaining_grants;
+use crate::node::sender::report::NodeReport;
+use crate::node::signer::Signer;
+use crate::node::signer::stop_uncertainty::StopUncertainty;
+use crate::node::signer::stop_wording::{Headline, Warning};
+use crate::node::signer::{StopOutcome, StopSummary};
 use crate::protocol::delivery::{Selection, StopDelivery};
 use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
 use althing::authorization::{Authorizer, NextChange, Standing};
@@ -138,7 +141,7 @@ impl<'a> Assessment<'a> {
     }
 }
 
-impl Node {
+impl Signer {
     /// Works out what to tell a member who has approved the votes in `stops`, in `plan` or since.
     pub(super) fn stop_outcome(
         &self,
@@ -149,8 +152,8 @@ impl Node {
         plan: &Plan,
         committed: &Committed,
     ) -> Result<StopOutcome, NodeError> {
-        let report = self.report()?;
-        let authorizer = self.authorizer()?;
+        let report = self.sender.report()?;
+        let authorizer = self.directory.authorizer()?;
         let now = authorizer.now();
         let mode = mode.for_subject(&authorizer.view().state, &subject);
 
@@ -200,8 +203,8 @@ impl Node {
         plan: &Plan,
         committed: &Committed,
     ) -> Result<StopSummary, NodeError> {
-        let report = self.report()?;
-        let authorizer = self.authorizer()?;
+        let report = self.sender.report()?;
+        let authorizer = self.directory.authorizer()?;
         let state = &authorizer.view().state;
         let now = authorizer.now();
 
@@ -253,8 +256,8 @@ impl Node {
             // Any of the member's ballots may still help: one on a twin, or on an accepted offer.
             Selection::About(&local.target)
         };
-        let unrecorded = self.unrecorded_stops(selection, Some(plan.member))?;
-        let delivery = self.delivery_of(&unrecorded);
+        let unrecorded = self.sender.unrecorded_stops(selection, Some(plan.member))?;
+        let delivery = self.sender.delivery_of(&unrecorded);
 
         let doubt = local
             .is_denied
@@ -273,7 +276,7 @@ impl Node {
         };
 
         let mut warnings = Vec::from_iter(committed.also_signed.iter().map(Warning::AlsoSigned));
-        if delivery != StopDelivery::Recorded && self.doubts_clock() {
+        if delivery != StopDelivery::Recorded && self.sender.doubts_clock() {
             warnings.push(Warning::ClockInDoubt);
         }
         if doubt == Some(StopUncertainty::OnlyPeers) {
@@ -294,7 +297,7 @@ impl Node {
             returns: local.returns,
             also_signed: committed.also_signed.clone(),
             other_stops: committed.other_stops.clone(),
-            not_reached: self.not_reached(report, local.stops, &unrecorded),
+            not_reached: self.sender.not_reached(report, local.stops, &unrecorded),
             warnings: warnings.iter().map(ToString::to_string).collect(),
             subject: local.target,
         })

@@ -4,7 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::{AlsoSigned, OtherStop};
+use crate::node::AlsoSigned;
+use crate::node::signer::OtherStop;
 use crate::protocol::delivery::StopDelivery;
 use crate::protocol::stops::StopProgress;
 use althing::authorization::NextChange;

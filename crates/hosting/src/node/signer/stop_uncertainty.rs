@@ -1,6 +1,6 @@
 //! Decides whether the group may have lifted an earlier stop, or given a new grant, without this installation knowing.
 
-use crate::node::Node;
+use crate::node::signer::Signer;
 use crate::protocol::stops::{StopProgress, StopState};
 use althing::authorization::{Authorizer, Fault};
 use althing::{NodeId, Timestamp};
@@ -14,7 +14,7 @@ pub(super) enum StopUncertainty {
     Unknown,
 }
 
-impl Node {
+impl Signer {
     /// There is no doubt about a stop that has passed since the member asked for it.
     pub(super) fn uncertainty_of(
         &self,
@@ -28,8 +28,8 @@ impl Node {
         }
 
         let is_pending = stops.iter().any(|stop| stop.state != StopState::Recorded);
-        let own = self.own_member(&authorizer.view().state);
-        if is_pending && self.has_met_other_than(own) && !self.lacks_reported_entries() {
+        let own = self.directory.own_member(&authorizer.view().state);
+        if is_pending && self.has_met_other_than(own) && !self.peers.lacks_reported_entries() {
             return Some(StopUncertainty::OnlyPeers);
         }
         Some(StopUncertainty::Unknown)
@@ -47,10 +47,12 @@ impl Node {
 
     /// Returns whether this installation has all entries of its host, database or cluster.
     pub(super) fn has_caught_up(&self, authorizer: &Authorizer) -> bool {
-        if self.is_host() {
+        if self.directory.is_host() {
             let faults = [Fault::Restored, Fault::HostBehind, Fault::Moved];
-            let may_lack_entries = faults.into_iter().any(|fault| self.local().has(fault));
-            return !may_lack_entries && self.ledger.database_outage().is_none();
+            let may_lack_entries = faults
+                .into_iter()
+                .any(|fault| self.directory.local().has(fault));
+            return !may_lack_entries && self.directory.ledger.database_outage().is_none();
         }
         if authorizer.health().problem().is_none() {
             return true;
@@ -58,7 +60,8 @@ impl Node {
 
         // The sync may have given up on a slow host that has answered the exchange.
         let host = authorizer.view().state.host.node;
-        self.has_answer_from(|peer| peer.is_followed && peer.member == host)
-            && !self.lacks_reported_entries()
+        self.peers
+            .has_answer_from(|peer| peer.is_followed && peer.member == host)
+            && !self.peers.lacks_reported_entries()
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::AlsoSigned;
+use crate::node::AlsoSigned;
 use crate::protocol::delivery::StopDelivery;
 use crate::protocol::stops::{StopProgress, StopState};
 use althing::Subject;

@@ -1,20 +1,18 @@
 //! A node whose files are a cache of a database: its first start, and the statements that the database has not taken
 //! yet. The [`Ledger`] reads the database.
 
-use std::slice;
-
-use super::{Node, NodeError};
 use crate::error::CopyError;
+use crate::node::NodeError;
+use crate::node::syncer::Syncer;
 use crate::protocol::codes;
 use crate::protocol::role::Reason;
 use crate::replica::Replica;
-use crate::store::statements::sent;
 use althing::authorization::Fault;
 use althing::storage::Upstream;
-use althing::{Command, Ledger, LedgerError, Timestamp};
+use althing::{Ledger, LedgerError, Timestamp};
 
 /// Fetches the ledger if the cache has never been complete. Returns whether it did.
-pub(super) fn fill_empty_cache(
+pub(in crate::node) fn fill_empty_cache(
     replica: &mut Replica,
     database: &dyn Upstream,
 ) -> Result<bool, NodeError> {
@@ -47,7 +45,7 @@ pub(super) fn fill_empty_cache(
 
 /// Says how to recover if `error` is that the cache has an entry which replay refuses. That entry stays in the cache,
 /// because it keeps a restarted node from answering.
-pub(super) fn explain_refused_row(error: NodeError) -> NodeError {
+pub(in crate::node) fn explain_refused_row(error: NodeError) -> NodeError {
     let cause = match &error {
         NodeError::Ledger(cause) => cause.as_ref(),
         NodeError::Copy(CopyError::Ledger(cause)) => cause,
@@ -69,7 +67,7 @@ pub(super) fn explain_refused_row(error: NodeError) -> NodeError {
 }
 
 /// Until the database has been read, a cache is only known to be complete up to its last entry.
-pub(super) fn date_cache_by_last_entry(ledger: &Ledger) {
+pub(in crate::node) fn date_cache_by_last_entry(ledger: &Ledger) {
     let complete_at = match ledger.last_view() {
         Some(view) if view.state.now <= ledger.now() => view.state.now,
         // A date in the future proves nothing.
@@ -78,73 +76,18 @@ pub(super) fn date_cache_by_last_entry(ledger: &Ledger) {
     ledger.date_cache(complete_at);
 }
 
-impl Node {
-    /// Fetches the database's new entries, if there is a database. The outcome shows in the node's health.
-    pub(crate) fn read_database(&self) -> Result<(), NodeError> {
-        if !self.is_cache || self.options.is_offline {
-            return Ok(());
-        }
-        match self.ledger.read_database() {
-            // After a failover to another member, this directory follows the new host, and the database falls behind.
-            Err(_) if !self.is_host() => Ok(()),
-            read => Ok(read?),
-        }
-    }
-
+impl Syncer {
     /// Fails if the cache has an entry that replay refuses. Fetching a row verifies only its hash chain.
     pub(crate) fn check_cache(&self) -> Result<(), NodeError> {
-        if !self.is_cache {
+        if !self.directory.is_cache {
             return Ok(());
         }
-        match self.ledger.view() {
+        match self.directory.ledger.view() {
             Err(error) if matches!(*error, LedgerError::Replay(_)) => {
                 Err(explain_refused_row(error.into()))
             }
             // The read and the health report any other failure.
             _ => Ok(()),
         }
-    }
-
-    /// Fetches what other machines have written since the last poll, unless that would only wait for a database that is
-    /// known to be down.
-    pub(super) fn catch_up_with_database(&self) {
-        if self.ledger.database_outage().is_none() {
-            // The caller goes on with the cache, and the health reports the failure.
-            let _ = self.read_database();
-        }
-    }
-
-    /// Delivers the statements that are kept in this directory because the database, or the host's server, could not
-    /// take them.
-    ///
-    /// # Errors
-    /// If they still can't be recorded.
-    pub(super) fn deliver_kept(&self) -> Result<(), NodeError> {
-        if !self.situation().is_database_client() || self.options.is_offline {
-            return Ok(());
-        }
-        for command in self.kept_statements()? {
-            match self.submit(slice::from_ref(&command)) {
-                Err(error) if error.is_kept() => return Err(error),
-                // The queue reports a refused statement as lost, and it must not hold up the others.
-                _ => {}
-            }
-        }
-        // This removes the recorded ones from the outbox.
-        self.kept_statements().map(drop)
-    }
-
-    /// The statements in the outbox that can still be recorded, in order.
-    fn kept_statements(&self) -> Result<Vec<Command>, NodeError> {
-        let outbox = sent(self.dir())?;
-        if outbox.is_empty() {
-            return Ok(Vec::new());
-        }
-        let now = self.ledger.now();
-        let mut outgoing = self.with(&mut self.replica(), |replica| {
-            replica.copy.reconcile(now, now)
-        })?;
-        outgoing.retain(|command| outbox.iter().any(|kept| kept.command == *command));
-        Ok(outgoing)
     }
 }

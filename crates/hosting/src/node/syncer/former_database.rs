@@ -8,8 +8,9 @@ use std::sync::Arc;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
 
-use super::{Node, NodeError, Replication};
 use crate::local_error::LocalError;
+use crate::node::syncer::Syncer;
+use crate::node::{NodeError, Replication};
 use crate::store::confirmations::{ConfirmationStore, ENROLMENTS};
 use crate::{history, threads};
 use althing::State;
@@ -37,7 +38,7 @@ enum Standing {
 }
 
 /// A server's attempt to close its database in one term.
-pub(super) struct ClosingAttempt {
+pub(in crate::node) struct ClosingAttempt {
     term: u64,
     outcome: Receiver<Result<(), UpstreamError>>,
     has_failed: bool,
@@ -81,21 +82,24 @@ fn close_if_abandoned(
     }
 }
 
-impl Node {
+impl Syncer {
     /// This replica's database, if the ledger names another member as host after an election.
     fn former_database(&self, state: &State) -> Option<Arc<dyn Upstream>> {
-        let database = self.ledger.database()?;
-        if self.options.is_offline || state.term == 0 || self.role() != Role::Replica {
+        let database = self.directory.ledger.database()?;
+        if self.directory.options.is_offline
+            || state.term == 0
+            || self.directory.role() != Role::Replica
+        {
             return None;
         }
-        (self.own_member(state)? != state.host.node).then_some(database)
+        (self.directory.own_member(state)? != state.host.node).then_some(database)
     }
 
     /// Closes an abandoned database once in each term, and returns what to log about it. Only a server does this,
     /// because only a server has a log. The work has its own thread, so that a silent database delays no revocation.
     pub(crate) fn close_former_database(&self) -> Option<String> {
-        let server = self.server.as_ref()?;
-        let state = Arc::clone(&self.ledger.last_view()?.state);
+        let server = self.directory.server.get()?;
+        let state = Arc::clone(&self.directory.ledger.last_view()?.state);
         let database = self.former_database(&state)?;
 
         let mut attempt = server.closing.lock();
@@ -103,7 +107,7 @@ impl Node {
             let (report, outcome) = channel();
             let (_is_wanted, is_wanted) = channel();
             let term = state.term;
-            let files = self.files();
+            let files = self.directory.files();
             let close = move || {
                 if let Some(outcome) = close_if_abandoned(&*database, &files, &state, &is_wanted) {
                     // Nobody listens if the server has ended.
@@ -138,11 +142,16 @@ impl Node {
     }
 
     /// Refuses a candidate that could not write as the host, because the group has left its database.
-    pub(super) fn check_database_can_host(&self, state: &State) -> Result<(), NodeError> {
-        let Some(database) = self.ledger.database().filter(|_| !self.is_host()) else {
+    pub(in crate::node) fn check_database_can_host(&self, state: &State) -> Result<(), NodeError> {
+        let Some(database) = self
+            .directory
+            .ledger
+            .database()
+            .filter(|_| !self.directory.is_host())
+        else {
             return Ok(());
         };
-        match examine(&*database, &self.files(), state) {
+        match examine(&*database, &self.directory.files(), state) {
             Ok(Standing::Abandoned | Standing::Closed) => Err(LocalError::FormerDatabase {
                 name: database.name().to_owned(),
             }
@@ -158,14 +167,16 @@ impl Replication<'_> {
     #[must_use]
     pub fn abandoned_database(&self, state: &State) -> Option<AbandonedDatabase> {
         let node = self.node;
-        let database = node.former_database(state)?;
-        let is_open = match &node.server {
+        let database = node.syncer.former_database(state)?;
+        let is_open = match node.directory.server.get() {
             // A server's pages must not wait for the database, which it polls anyway.
             Some(server) => {
                 let has_failed = server.closing.lock().as_ref()?.has_failed;
-                has_failed && node.ledger.contradicts_database()
+                has_failed && node.directory.ledger.contradicts_database()
             }
-            None => examine(&*database, &node.files(), state).ok()? == Standing::Abandoned,
+            None => {
+                examine(&*database, &node.directory.files(), state).ok()? == Standing::Abandoned
+            }
         };
         is_open.then(|| AbandonedDatabase {
             name: database.name(),
@@ -177,9 +188,12 @@ impl Replication<'_> {
     #[must_use]
     pub fn is_host_on_database(&self, state: &State) -> bool {
         let node = self.node;
-        let store = ConfirmationStore::open(node.dir());
-        let enrolments = node.verified(&store, store.names_of(ENROLMENTS), state);
-        node.members_on_databases(&enrolments, state)
+        let store = ConfirmationStore::open(node.directory.dir());
+        let enrolments = node
+            .confirmations
+            .verified(&store, store.names_of(ENROLMENTS), state);
+        node.confirmations
+            .members_on_databases(&enrolments, state)
             .contains(&state.host.node)
     }
 }

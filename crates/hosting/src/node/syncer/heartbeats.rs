@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-use super::Node;
 use crate::heads::{merge, sign_head};
 use crate::machine_key::MachineKey;
+use crate::node::Node;
 use crate::time::{TOLERANCE, from_seconds, seconds};
 use althing::internal::quorum::{attestor, quorum_time};
 use althing::internal::side_files::CHECKPOINT;
@@ -29,14 +29,14 @@ const MAX_BYTES: usize = 64 << 10;
 /// Looks up one of this member's voting keys.
 pub type FindVotingKey = Box<dyn Fn(&PublicKey) -> Option<SigningKey> + Send>;
 
-pub(super) struct Heartbeats {
+pub(in crate::node) struct Heartbeats {
     member: NodeId,
     find_key: FindVotingKey,
     voting_keys: Vec<SigningKey>,
     machine_key: Option<JournaledKey>,
     sent: Option<(Instant, TreeHead)>,
     /// By the fingerprint of a voting key: the latest time that it has signed, and when that arrived.
-    pub(super) heard: BTreeMap<Digest, (u64, Instant)>,
+    pub(in crate::node) heard: BTreeMap<Digest, (u64, Instant)>,
     latest: BTreeMap<NodeId, Checkpoint>,
     /// The stored checkpoint with the signatures that have arrived since, all verified.
     merged: Option<Checkpoint>,
@@ -58,7 +58,7 @@ fn node_keys(state: &State) -> impl Iterator<Item = (NodeId, &PublicKey)> {
 }
 
 impl Heartbeats {
-    pub(super) fn new(member: NodeId, find_key: FindVotingKey) -> Self {
+    pub(in crate::node) fn new(member: NodeId, find_key: FindVotingKey) -> Self {
         Self {
             member,
             find_key,
@@ -73,7 +73,7 @@ impl Heartbeats {
     }
 
     /// This node's heartbeat, if the head has changed or the interval has passed.
-    pub(super) fn due(&mut self, node: &Node, view: &LedgerView) -> Option<String> {
+    pub(in crate::node) fn due(&mut self, node: &Node, view: &LedgerView) -> Option<String> {
         let (head, member) = (view.tree_head(), self.member);
         if (self.sent).is_some_and(|(at, sent)| sent == head && at.elapsed() < INTERVAL) {
             return None;
@@ -82,7 +82,7 @@ impl Heartbeats {
 
         let mut checkpoint =
             (self.cosign(node, view)).or_else(|| Checkpoint::unsigned(head).ok())?;
-        let (signer, posix_seconds) = (attestor(member), seconds(node.now()));
+        let (signer, posix_seconds) = (attestor(member), seconds(node.directory.now()));
         for (_, public) in node_keys(&view.state).filter(|(id, _)| *id == member) {
             let is_wanted = |key: &&SigningKey| key.public_key() == public;
             if !self.voting_keys.iter().any(|key| is_wanted(&key)) {
@@ -112,21 +112,28 @@ impl Heartbeats {
         let public = view.state.members.present(self.member)?.head_key()?;
         let open = (self.machine_key.take()).filter(|key| key.key.public_key() == public);
         let mut key = open.or_else(|| {
-            let stored = MachineKey::of(node.settings.keys.as_ref()?, public);
+            let stored = MachineKey::of(node.directory.settings.keys.as_ref()?, public);
             stored.ok()??.open().ok()
         })?;
-        let signed = sign_head(&mut key, &view.tree_head(), view, node.dir(), node.now()).ok()?;
+        let signed = sign_head(
+            &mut key,
+            &view.tree_head(),
+            view,
+            node.directory.dir(),
+            node.directory.now(),
+        )
+        .ok()?;
         self.machine_key = Some(key);
         Some(signed)
     }
 
     /// Processes an untrusted heartbeat. Returns whether it comes from a node that is new or has been silent.
-    pub(super) fn receive(&mut self, text: &str, node: &Node, view: &LedgerView) -> bool {
+    pub(in crate::node) fn receive(&mut self, text: &str, node: &Node, view: &LedgerView) -> bool {
         let parsed = (text.len() <= MAX_BYTES).then(|| Checkpoint::parse(text.as_bytes()));
         let Some(Ok(checkpoint)) = parsed else {
             return false;
         };
-        let (head, now) = (*checkpoint.head(), seconds(node.now()));
+        let (head, now) = (*checkpoint.head(), seconds(node.directory.now()));
         if head.origin != view.tree_head().origin || head.tree.size + MAX_LAG < view.head.seq {
             return false;
         }
@@ -170,14 +177,25 @@ impl Heartbeats {
         let (head, state) = (view.tree_head(), &view.state);
         let mut all: Vec<_> = self.latest.values().cloned().collect();
         all.retain(|checkpoint| *checkpoint.head() == head);
-        let merged = merge(&head, self.merged.as_ref(), &all, state, node.now()).ok()?;
+        let merged = merge(
+            &head,
+            self.merged.as_ref(),
+            &all,
+            state,
+            node.directory.now(),
+        )
+        .ok()?;
         let merged = self.merged.insert(merged);
         let at = quorum_time(merged, state, &UncheckedSignatures)?;
         let summary = Some((head, at, merged.note().signatures().len()));
         // If the write fails, the stored checkpoint ages, which the health report shows.
-        if self.stored != summary && CHECKPOINT.write(node.dir(), &merged.to_string()).is_ok() {
+        if self.stored != summary
+            && CHECKPOINT
+                .write(node.directory.dir(), &merged.to_string())
+                .is_ok()
+        {
             self.stored = summary;
-            node.note_sync(from_seconds(at));
+            node.syncer.note_sync(from_seconds(at));
         }
         Some(())
     }

@@ -10,8 +10,8 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 
-use super::heartbeats::{FindVotingKey, Heartbeats};
-use super::{ExchangeMode, Node};
+use crate::node::syncer::heartbeats::{FindVotingKey, Heartbeats};
+use crate::node::{ExchangeMode, Node};
 use crate::peers::{PeerRequest, SyncMessage};
 use crate::protocol::exchange::Summary;
 use crate::store::queue;
@@ -81,7 +81,7 @@ impl Mesh {
 
     /// Looks at the directory, and returns the messages that are due.
     pub fn poll(&mut self) -> Vec<String> {
-        let Ok(view) = self.node.ledger.view() else {
+        let Ok(view) = self.node.directory.ledger.view() else {
             return Vec::new();
         };
         let news = self.news(&view);
@@ -97,7 +97,7 @@ impl Mesh {
 
     /// Processes an untrusted message, and returns the reply.
     pub fn receive(&mut self, text: &str) -> Option<String> {
-        let view = self.node.ledger.view().ok()?;
+        let view = self.node.directory.ledger.view().ok()?;
         match serde_json::from_str(text).ok()? {
             Message::Heartbeat(text) => {
                 if self.heartbeats.receive(&text, &self.node, &view) {
@@ -113,14 +113,14 @@ impl Mesh {
         let files = [PENDING_STOPS, PEERS, CONFIRMATIONS];
         let seen = (
             view.head,
-            files.map(|file| time::stamp(&file.path(self.node.dir()))),
+            files.map(|file| time::stamp(&file.path(self.node.directory.dir()))),
             queue::unsaved_changes(),
         );
         let before = self.seen.replace(seen);
         if before.is_none_or(|(head, ..)| head != view.head) {
-            self.node.refresh_stops();
+            self.node.directory.refresh_stops();
             // A removal is reported as a fault, which every answer shows, so the error can be ignored.
-            let _ = self.node.replica().copy.check_membership(view);
+            let _ = self.node.directory.replica().copy.check_membership(view);
         }
 
         if self.told.is_none_or(|(_, at)| at.elapsed() >= REPEAT) {
@@ -130,7 +130,7 @@ impl Mesh {
             return None;
         }
 
-        let mine = shared(&self.node.refresh_news()?);
+        let mine = shared(&self.node.peers.refresh_news()?);
         if self.told.is_some_and(|(told, _)| told == mine) {
             return None;
         }
@@ -139,10 +139,10 @@ impl Mesh {
     }
 
     fn reply(&mut self, request: &PeerRequest, view: &LedgerView) -> Option<Message> {
-        let mut theirs = self.node.open_request(request, &view.state).ok()?;
-        self.node.unpack(&theirs);
+        let mut theirs = self.node.peers.open_request(request, &view.state).ok()?;
+        self.node.peers.unpack(&theirs);
 
-        let mine = self.node.refresh_news()?;
+        let mine = self.node.peers.refresh_news()?;
         let sides = (
             shared(&mine),
             shared(&theirs.summary),
@@ -162,9 +162,10 @@ impl Mesh {
     fn sync_message(&self, view: &LedgerView, theirs: Option<&SyncMessage>) -> Option<Message> {
         let mut message = self
             .node
+            .peers
             .pack(view, theirs, self.member, ExchangeMode::Full);
         message.ballots.clear();
-        let request = self.node.sign_request(&message, self.member);
+        let request = self.node.peers.sign_request(&message, self.member);
         request.ok().map(Message::Sync)
     }
 }

@@ -1,15 +1,15 @@
 //! Catching up with the host, and a server's background duties.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
-use super::submit::BRIEF;
-use super::{ExchangeMode, Node, NodeError};
 use crate::candidacy::Candidacy;
 use crate::error::CopyError;
 use crate::local_error::LocalError;
-use crate::protocol::facts::Facts;
+use crate::node::SyncReport;
+use crate::node::syncer::Syncer;
+use crate::node::timeouts::BRIEF;
+use crate::node::{ExchangeMode, NodeError};
 use crate::protocol::role::{Admission, Reason};
 use crate::protocol::start::Phase;
 use crate::replica::{Replica, Settings};
@@ -20,6 +20,7 @@ use crate::threads::{self, Executor};
 use crate::time::seconds;
 use crate::transport::allowance::Allowance;
 use crate::transport::connection::Connection;
+use althing::ProposalId;
 use althing::authorization::{Fault, Role};
 use althing::internal::side_files::ELECTION;
 use althing::internal::stalls::Receiving;
@@ -32,16 +33,6 @@ const PROBE: Duration = Duration::from_secs(3);
 
 /// How often the pending stops are judged while only the time changes, in seconds.
 const JUDGING_PERIOD: u64 = 10;
-
-/// A sync that fetched and verified everything.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct SyncReport {
-    /// Why this member did not cosign, or could not deliver its statements.
-    pub warning: Option<NodeError>,
-    /// True if a failover replaced this replica's last entries. See [`dropped_statements`](crate::dropped_statements).
-    pub has_switched: bool,
-}
 
 /// How to sync.
 #[derive(Debug, Clone, Copy, Default)]
@@ -101,15 +92,10 @@ impl SyncOptions {
     }
 }
 
-impl Node {
-    /// Fetches and verifies the host's new entries, delivers kept statements, and trades pending stops with the peers.
-    ///
-    /// # Errors
-    /// If the host can't be reached or sends something invalid. The node still answers checks, and still has the stops
-    /// from its peers. If a database has a row that replay refuses, the node allows nothing, and the error's
-    /// [hint](NodeError::hint) says how to recover.
-    pub fn sync(&self) -> Result<SyncReport, NodeError> {
-        let read = self.read_database();
+impl Syncer {
+    /// Implements `Node::sync`.
+    pub(in crate::node) fn sync(&self) -> Result<SyncReport, NodeError> {
+        let read = self.directory.read_database();
         // The peers may know of a stop even while the database is down.
         let synced = self.sync_with(SyncOptions::default());
         self.check_cache()?;
@@ -119,7 +105,7 @@ impl Node {
 
     /// Delivers what a database has not taken yet, and adds a failure to the report.
     fn after_delivery(&self, mut report: SyncReport) -> SyncReport {
-        if let Err(error) = self.deliver_kept() {
+        if let Err(error) = self.sender.deliver_kept() {
             report.warning.get_or_insert(error);
         }
         report
@@ -128,72 +114,29 @@ impl Node {
     /// As [`sync`](Self::sync).
     pub(crate) fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
         let _receiving = Receiving::begin();
-        if self.options.is_offline {
+        if self.directory.options.is_offline {
             return Ok(SyncReport::default());
         }
 
-        let allowance = self.allowance_for(options.purpose);
-        // A second sync uses the same replica, and so the same login.
-        let mut brief = None;
-        let mut sync_host = || match (self.is_host(), options.is_brief) {
-            (true, _) => Ok(SyncReport::default()),
-            // The node's own process keeps the ledger up to date.
-            _ if self.role() == Role::ClusterNode => Ok(SyncReport::default()),
-            (false, false) => self.sync_host(&mut self.follower.lock()),
-            (false, true) => {
-                self.sync_host(brief.get_or_insert_with(|| self.brief_replica(allowance.clone())))
-            }
-        };
-
-        let followed = followed_host(self.dir()).ok();
-        let mode = options.exchange_mode();
-        let wants_confirmations = options.asks_everyone && mode.is_full();
-        let stops = wants_confirmations.then(|| self.compared_stops());
-        let executor = match self.is_alone() {
-            true => Executor::InOrder,
-            false => self.settings.executor,
-        };
-        let asks_peers = options.asks_everyone || !self.is_polled();
-        let mut synced = executor.join(&mut sync_host, || {
-            if asks_peers {
-                self.gossip_with(options.asks_everyone, mode);
-            }
-            if let Some(allowance) = &allowance {
-                self.limit_wait_for_host(allowance);
-            }
-        });
-
-        // Most statements that peers supply to a replica that was behind are in the entries that it has just fetched.
-        let has_more_to_send =
-            self.peers.take_received() && synced.is_ok() && self.has_unrecorded_stops();
-        // A restored replica needs two host signatures with different dates. Wait for the second, so that the user need
-        // not run the command twice.
-        let awaits_signature = !options.is_brief && self.awaits_only_signature(&synced);
-        if awaits_signature {
-            threads::sleep(Duration::from_secs(1));
-        }
-        if has_more_to_send || awaits_signature || followed_host(self.dir()).ok() != followed {
-            let has_switched = synced.is_ok_and(|first| first.has_switched);
-            synced = sync_host().map(|last| SyncReport {
-                has_switched: has_switched || last.has_switched,
-                ..last
-            });
-        }
+        let wants_confirmations = options.asks_everyone && options.exchange_mode().is_full();
+        let stops = wants_confirmations.then(|| self.confirmations.compared_stops());
+        let asks_peers = options.asks_everyone || !self.peers.is_polled();
+        let mut synced = self.fetch_and_exchange(options, asks_peers);
 
         // Leave this to the background process if there is one. It may have other keys, and it is the process that has
         // to receive stops.
-        if self.role() == Role::Replica && !self.is_polled() {
+        if self.directory.role() == Role::Replica && !self.peers.is_polled() {
             self.review_keys(&synced);
         }
-        self.refresh_stops();
+        self.directory.refresh_stops();
 
         // The exchange ran concurrently with the fetch, so it could not ask for confirmations of a stop that the fetch
         // has brought.
-        if let Some(before) = stops.filter(|_| synced.is_ok() && !self.is_host()) {
-            let mut new = self.compared_stops();
-            new.retain(|stop| !before.contains(stop));
-            // A confirmation that can't be fetched shows as not confirmed.
-            let _ = (!new.is_empty()).then(|| self.fetch_confirmations(&new));
+        if let Some(before) = stops
+            && synced.is_ok()
+            && !self.directory.is_host()
+        {
+            self.fetch_confirmations_since(&before);
         }
 
         // A check must not write, and a stop delivers the kept statements after its own.
@@ -207,85 +150,111 @@ impl Node {
         }
 
         // The caller sees a rollback in its answers, or asks `pin` itself.
-        let _ = self.pin_unsynced();
+        let _ = self.directory.pin_unsynced();
         synced.map(|report| SyncReport {
-            warning: self.unconfirmed_term().or(report.warning),
+            warning: self.peers.unconfirmed_term().or(report.warning),
             ..report
         })
     }
 
+    /// Fetches from the host while it exchanges with the peers, and fetches again if that has brought a reason to.
+    fn fetch_and_exchange(
+        &self,
+        options: SyncOptions,
+        asks_peers: bool,
+    ) -> Result<SyncReport, NodeError> {
+        let allowance = self.peers.allowance_for(options.purpose);
+        // A second sync uses the same replica, and so the same login.
+        let mut brief = None;
+        let mut sync_host = || match (self.directory.is_host(), options.is_brief) {
+            (true, _) => Ok(SyncReport::default()),
+            // The node's own process keeps the ledger up to date.
+            _ if self.directory.role() == Role::ClusterNode => Ok(SyncReport::default()),
+            (false, false) => self.peers.sync_host(&mut self.follower.lock()),
+            (false, true) => self
+                .peers
+                .sync_host(brief.get_or_insert_with(|| self.brief_replica(allowance.clone()))),
+        };
+
+        let followed = followed_host(self.directory.dir()).ok();
+        let executor = match self.peers.is_alone() {
+            true => Executor::InOrder,
+            false => self.directory.settings.executor,
+        };
+        let mut synced = executor.join(&mut sync_host, || {
+            if asks_peers {
+                self.peers
+                    .gossip_with(options.asks_everyone, options.exchange_mode());
+            }
+            if let Some(allowance) = &allowance {
+                self.peers.limit_wait_for_host(allowance);
+            }
+        });
+
+        // Most statements that peers supply to a replica that was behind are in the entries that it has just fetched.
+        let has_more_to_send =
+            self.peers.take_received() && synced.is_ok() && self.has_unrecorded_stops();
+        // A restored replica needs two host signatures with different dates. Wait for the second, so that the user need
+        // not run the command twice.
+        let awaits_signature = !options.is_brief && self.awaits_only_signature(&synced);
+        if awaits_signature {
+            threads::sleep(Duration::from_secs(1));
+        }
+        if has_more_to_send
+            || awaits_signature
+            || followed_host(self.directory.dir()).ok() != followed
+        {
+            let has_switched = synced.is_ok_and(|first| first.has_switched);
+            synced = sync_host().map(|last| SyncReport {
+                has_switched: has_switched || last.has_switched,
+                ..last
+            });
+        }
+        synced
+    }
+
+    fn fetch_confirmations_since(&self, before: &[ProposalId]) {
+        let mut new = self.confirmations.compared_stops();
+        new.retain(|stop| !before.contains(stop));
+        if !new.is_empty() {
+            // A confirmation that can't be fetched shows as not confirmed.
+            let _ = self.confirmations.fetch_confirmations(&new);
+        }
+    }
+
     fn brief_replica(&self, allowance: Option<Arc<Allowance>>) -> Replica {
         // A member that has signed for a candidate asks two servers.
-        let servers = 1 + u32::from(ELECTION.exists(self.dir()));
+        let servers = 1 + u32::from(ELECTION.exists(self.directory.dir()));
         Replica::new(Settings {
             allowance,
-            ..self.settings.within(BRIEF / servers)
+            ..self.directory.settings.within(BRIEF / servers)
         })
     }
 
     fn has_unrecorded_stops(&self) -> bool {
-        let Ok(view) = self.ledger.view() else {
+        let Ok(view) = self.directory.ledger.view() else {
             return true;
         };
-        !self.shared_stops(&view).ids.is_empty()
+        !self.directory.shared_stops(&view).ids.is_empty()
     }
 
     /// Returns whether a restored replica has synced, and has every entry that it has seen.
     fn awaits_only_signature(&self, synced: &Result<SyncReport, NodeError>) -> bool {
         let warning = synced.as_ref().ok().and_then(|it| it.warning.as_ref());
-        let has_all = |view: &LedgerView| matches!(restored::missing(self.dir(), view), Ok(None));
+        let has_all =
+            |view: &LedgerView| matches!(restored::missing(self.directory.dir(), view), Ok(None));
         warning.is_some_and(|warning| warning.code() == Reason::Restored.code())
-            && self.ledger.view().is_ok_and(|view| has_all(&view))
+            && self
+                .directory
+                .ledger
+                .view()
+                .is_ok_and(|view| has_all(&view))
     }
 
-    pub(super) fn sync_host(&self, replica: &mut Replica) -> Result<SyncReport, NodeError> {
-        // After a move, this key cosigns on another machine, with another journal.
-        self.check_not_moved()?;
-        Ok(self.with(replica, |replica| {
-            let synced = replica.sync(self.now());
-            self.peers
-                .is_host_waiting
-                .store(replica.is_host_waiting, SeqCst);
-            let mut warning = match synced {
-                Ok(synced) => {
-                    self.note_success();
-                    synced.warning
-                }
-                Err(error) if is_cut_short(replica, &error) => None,
-                Err(error) => return Err(error),
-            };
-            warning.take_if(|warning| is_cut_short(replica, warning));
-            if let Some((url, host)) = &replica.connection {
-                self.note_host_clock(url, host);
-            }
-            Ok(SyncReport {
-                warning: warning.map(NodeError::from),
-                has_switched: replica.copy.has_switched,
-            })
-        })?)
-    }
-
-    /// Judges the pending stops against the ledger as it is now.
-    pub(super) fn refresh_stops(&self) {
-        if let Some(view) = self.ledger.last_view()
-            && queue::has_stops(self.dir(), &view.state)
-        {
-            queue::change_stops(
-                self.dir(),
-                Facts::new(&view.state, self.ledger.now()),
-                |_| {},
-            );
-        }
-    }
-
-    /// Does one round of a [`Follower`](crate::Follower)'s work with the host, for programs that have their own
-    /// scheduler. Returns why this member could not cosign or deliver, if the rest went well.
-    ///
-    /// # Errors
-    /// As [`sync`](Self::sync).
-    pub fn step(&self) -> Result<Option<NodeError>, NodeError> {
+    /// Implements `Node::step`.
+    pub(in crate::node) fn step(&self) -> Result<Option<NodeError>, NodeError> {
         let _receiving = Receiving::begin();
-        let read = self.read_database();
+        let read = self.directory.read_database();
         self.check_cache()?;
         read?;
         self.step_with_host()
@@ -294,26 +263,27 @@ impl Node {
     /// As [`step`](Self::step), for a follower, which reads a database on another thread.
     pub(crate) fn step_with_host(&self) -> Result<Option<NodeError>, NodeError> {
         let mut replica = self.follower.lock();
-        if let Some(server) = &self.server {
-            self.gate
-                .lock()
-                .roster
-                .forget_silent(self.dir(), server.started_at, self.now());
-            if Candidacy::of(self.dir()).is_ok_and(|own| own.is_some()) {
-                let _changing = self.changing.lock();
-                self.with(&mut replica, |replica| replica.settle_candidacy(self.now()))?;
+        if let Some(server) = self.directory.server.get() {
+            self.writer.forget_silent_replicas(server.started_at);
+            if Candidacy::of(self.directory.dir()).is_ok_and(|own| own.is_some()) {
+                let _changing = self.directory.changing.lock();
+                self.directory.with(&mut replica, |replica| {
+                    replica.settle_candidacy(self.directory.now())
+                })?;
             }
         }
 
-        let outcome = match (self.is_host(), &self.server) {
+        let outcome = match (self.directory.is_host(), self.directory.server.get()) {
             (true, Some(_)) => {
                 let hosted = self.host_step(&mut replica);
-                hosted.map(|()| self.check_for_second_server())
+                hosted.map(|()| self.peers.check_for_second_server())
             }
             // The follower reports the outage, and a write could only wait for it to end.
-            (true, None) if self.ledger.database_outage().is_some() => Ok(None),
-            (true, None) => Ok(self.deliver_kept().err()),
-            _ if self.role() == Role::ClusterNode => self.cluster_step(&mut replica).map(|()| None),
+            (true, None) if self.directory.ledger.database_outage().is_some() => Ok(None),
+            (true, None) => Ok(self.sender.deliver_kept().err()),
+            _ if self.directory.role() == Role::ClusterNode => {
+                self.cluster_step(&mut replica).map(|()| None)
+            }
             (false, _) => self.replica_step(&mut replica),
         };
         let is_host_waiting = std::mem::take(&mut replica.is_host_waiting);
@@ -322,39 +292,47 @@ impl Node {
         if outcome.is_err() && is_host_waiting {
             // The waiting host needs this member's report, which can change while the summaries stay equal, as after
             // `--discard-history`. So force an exchange.
-            self.exchange_with_followed();
+            self.peers.exchange_with_followed();
         }
         if self.must_judge_again() {
-            self.refresh_stops();
+            self.directory.refresh_stops();
         }
         self.review_contacts();
-        outcome.map(|warning| self.unconfirmed_term().or(warning))
+        outcome.map(|warning| self.peers.unconfirmed_term().or(warning))
     }
 
     /// Returns whether the pending stops need work since the last call. In an outage, a step runs twice a second.
     fn must_judge_again(&self) -> bool {
-        let period = seconds(self.ledger.now()) / JUDGING_PERIOD;
-        let view = self.ledger.last_view();
-        let current = view.map(|view| (view.head.hash, self.shared_stops(&view).tag, period));
-        let last = std::mem::replace(&mut *self.peers.judged.lock(), current);
-        last != current || queue::has_unsaved(self.dir()) || self.local().has_unstored_stop()
+        let period = seconds(self.directory.ledger.now()) / JUDGING_PERIOD;
+        let view = self.directory.ledger.last_view();
+        let current = view.map(|view| {
+            (
+                view.head.hash,
+                self.directory.shared_stops(&view).tag,
+                period,
+            )
+        });
+        let last = std::mem::replace(&mut *self.judged.lock(), current);
+        last != current
+            || queue::has_unsaved(self.directory.dir())
+            || self.directory.local().has_unstored_stop()
     }
 
     fn replica_step(&self, replica: &mut Replica) -> Result<Option<NodeError>, NodeError> {
-        self.stop_hosting();
-        self.ledger.require_database(false)?;
+        self.writer.stop_hosting();
+        self.directory.ledger.require_database(false)?;
         self.leave_self(replica)?;
-        let synced = self.sync_host(replica);
+        let synced = self.peers.sync_host(replica);
         self.review_keys(&synced);
         let warning = synced?.warning;
-        if self.ledger.view().is_err()
+        if self.directory.ledger.view().is_err()
             && !matches!(warning, Some(NodeError::Copy(CopyError::Silent(_))))
         {
             // Another process replaced the files, and the host has just vouched for what they hold now.
-            self.ledger.begin_anew(self.dir())?;
+            self.directory.ledger.begin_anew(self.directory.dir())?;
         }
         replica.copy.prepare_writer();
-        self.resume_if_host(replica, &*self.ledger.view()?)?;
+        self.resume_if_host(replica, &*self.directory.ledger.view()?)?;
         Ok(warning)
     }
 
@@ -362,9 +340,9 @@ impl Node {
     /// would otherwise look healthy and never receive a revocation.
     fn leave_self(&self, replica: &Replica) -> Result<(), CopyError> {
         let (Some(server), Some(url), Some(view)) = (
-            &self.server,
-            followed_host(self.dir())?,
-            self.ledger.last_view(),
+            self.directory.server.get(),
+            followed_host(self.directory.dir())?,
+            self.directory.ledger.last_view(),
         ) else {
             return Ok(());
         };
@@ -372,7 +350,12 @@ impl Node {
             return Ok(());
         }
 
-        let answer = self.settings.within(PROBE).connect(&url)?.instance();
+        let answer = self
+            .directory
+            .settings
+            .within(PROBE)
+            .connect(&url)?
+            .instance();
         if answer.as_ref() != Some(&server.instance) {
             *server.other_url.lock() = answer.map(|_| url);
             return Ok(());
@@ -381,19 +364,20 @@ impl Node {
         let named = view.state.host.url.as_ref().map(ToString::to_string);
         let mut earlier = server.other_url.lock().clone().into_iter().chain(named);
         if let Some(other) = earlier.find(|other| !is_same_url(other, &url)) {
-            return Ok(change_role(self.dir(), Some(&other))?);
+            return Ok(change_role(self.directory.dir(), Some(&other))?);
         }
         let error = LocalError::FollowsItself;
-        self.local()
+        self.directory
+            .local()
             .report(Fault::Unreachable, &view.tree_head(), &error.to_string());
         Err(error.into())
     }
 
     fn host_step(&self, replica: &mut Replica) -> Result<(), NodeError> {
-        self.ledger.require_database(true)?;
+        self.directory.ledger.require_database(true)?;
         // A sync that was still running during the takeover may have reported the old host as unreachable.
         replica.copy.local().clear(Fault::Unreachable);
-        let view = self.ledger.view()?;
+        let view = self.directory.ledger.view()?;
         if view.state.members.present(view.state.host.node).is_none() {
             // A removed host goes on recording, so that the others can still decide until they have failed over.
             let _ = replica.copy.check_membership(&view);
@@ -401,16 +385,19 @@ impl Node {
             self.check_key(replica, &view);
         }
 
-        self.heads.lock().flush(&view, self.now());
+        self.writer.flush_heads(&view);
 
-        let admission = self.admission(&[])?;
+        let admission = self.writer.admission(&[])?;
         if admission == Admission::Record {
-            self.record_kept(replica, self.phase(&view.state) == Phase::Running)?;
+            self.writer
+                .record_kept(replica, self.writer.phase(&view.state) == Phase::Running)?;
         }
-        Candidacy::announce(self.dir(), |url| self.settings.within(PROBE).connect(url))?;
+        Candidacy::announce(self.directory.dir(), |url| {
+            self.directory.settings.within(PROBE).connect(url)
+        })?;
         match admission {
             Admission::Refuse(reason) if reason != Reason::Starting => {
-                Err(self.declined(reason, &view.state))
+                Err(self.writer.declined(reason, &view.state))
             }
             _ => Ok(()),
         }
@@ -420,14 +407,9 @@ impl Node {
     /// answering, because its own ledger is current.
     fn check_key(&self, replica: &Replica, view: &LedgerView) {
         let (state, local) = (&view.state, replica.copy.local());
-        let signer = self
-            .heads
-            .lock()
-            .key
-            .as_ref()
-            .map(|key| key.head_signer(state).ok());
+        let signer = self.writer.head_signer(state);
         // A server that has neither a key nor replicas needs no key.
-        let needs_key = signer.is_some() || guards::has_replicas(self.dir());
+        let needs_key = signer.is_some() || guards::has_replicas(self.directory.dir());
         if !needs_key || signer.flatten() == Some(state.host.node) || replica.has_host_key(state) {
             local.clear(Fault::MissingKey);
         } else if !local.has(Fault::MissingKey) {
@@ -439,6 +421,7 @@ impl Node {
     /// the member's other machines may have it too: this process must be the one that answers at the host's address.
     fn resume_if_host(&self, replica: &mut Replica, view: &LedgerView) -> Result<(), CopyError> {
         let Some(instance) = self
+            .directory
             .instance()
             .filter(|_| replica.has_host_key(&view.state))
         else {
@@ -446,32 +429,32 @@ impl Node {
         };
 
         let is_self = |url: &str| {
-            let server = self.settings.within(PROBE).connect(url);
+            let server = self.directory.settings.within(PROBE).connect(url);
             server.is_ok_and(|server| server.instance().as_deref() == Some(instance))
         };
         // Without an address in the ledger, it can still tell that it was made to follow itself.
         let url = view.state.host.url.as_ref().map(ToString::to_string);
         if !url
-            .or(followed_host(self.dir())?)
+            .or(followed_host(self.directory.dir())?)
             .is_some_and(|url| is_self(&url))
         {
             return Ok(());
         }
 
-        match replica.check_can_host(self.now()) {
+        match replica.check_can_host(self.directory.now()) {
             Err(CopyError::Sign(SignError::Journal(JournalError::Promised { .. }))) => Ok(()),
             // If the journal knows a longer history, `gate` keeps the host from writing until those entries are back.
             _ => {
                 replica.stop_following()?;
-                guards::trust_clock(self.dir(), view.state.now)?;
-                Ok(change_role(self.dir(), None)?)
+                guards::trust_clock(self.directory.dir(), view.state.now)?;
+                Ok(change_role(self.directory.dir(), None)?)
             }
         }
     }
 
     /// The numbers of members and of recorded stops, by which the background work is paced.
     pub(crate) fn members_and_stops(&self) -> (usize, usize) {
-        let Some(view) = self.ledger.last_view() else {
+        let Some(view) = self.directory.ledger.last_view() else {
             return (0, 0);
         };
         (
@@ -482,17 +465,17 @@ impl Node {
 
     /// Waits for the followed server's next entries, and stores them at once. Returns whether there were any.
     pub(crate) fn await_entries(&self, server: &Connection, wait: Duration) -> bool {
-        let Some(head) = self.ledger.last_view().map(|view| view.head) else {
+        let Some(head) = self.directory.ledger.last_view().map(|view| view.head) else {
             return false;
         };
-        let followed = self.followed_url();
+        let followed = self.directory.followed_url();
         let lines = server.entries(head.seq, wait).unwrap_or_default();
-        if !lines.is_empty() && self.followed_url() == followed {
+        if !lines.is_empty() && self.directory.followed_url() == followed {
             // On an error, the sync that follows fetches the entries again and diagnoses the problem.
-            let _ = self.with(&mut self.follower.lock(), |replica| {
+            let _ = self.directory.with(&mut self.follower.lock(), |replica| {
                 Ok(replica.copy.store(head, &lines)?)
             });
-            self.refresh_stops();
+            self.directory.refresh_stops();
         }
         !lines.is_empty()
     }
@@ -506,12 +489,4 @@ impl Node {
     pub(crate) fn disconnect(&self) {
         self.follower.lock().disconnect();
     }
-}
-
-/// Returns whether `error` only says that a stop has waited long enough for a [slow host](super::slow_host).
-fn is_cut_short(replica: &Replica, error: &CopyError) -> bool {
-    let connection = replica.connection.as_ref();
-    replica.settings.allowance.is_some()
-        && error.is_unreachable()
-        && connection.is_some_and(|(_, host)| host.has_given_up())
 }

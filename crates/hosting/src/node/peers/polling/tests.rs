@@ -48,7 +48,7 @@ impl Server {
             .keys(KeyStore::new(dir.path().join("keys")))
             .ledger_options(options);
         let node = builder.serve(Serving::default()).unwrap();
-        node.refresh_news().unwrap();
+        node.peers.refresh_news().unwrap();
         Self { node, dir }
     }
 
@@ -64,14 +64,14 @@ impl Server {
     /// Adds pending statements, and returns the tag of the summary before them.
     fn add(&self, statements: &[Command]) -> Digest {
         let seen = self.tag();
-        assert!(self.node.pool(statements, &[]));
-        self.node.refresh_stop_news();
+        assert!(self.node.directory.pool(statements, &[]));
+        self.node.peers.refresh_stop_news();
         seen
     }
 
     fn token(&self, member: NodeId) -> Option<Digest> {
-        let view = self.node.ledger.view().unwrap();
-        self.node.poll_token(member, &view.state)
+        let view = self.node.directory.ledger.view().unwrap();
+        self.node.peers.poll_token(member, &view.state)
     }
 
     fn poll_with(
@@ -80,7 +80,7 @@ impl Server {
         token: Option<Digest>,
         seen: Digest,
     ) -> Result<PollReply, NodeError> {
-        let ticket = self.node.ticket(member).unwrap();
+        let ticket = self.node.peers.ticket(member).unwrap();
         let reply = Replication::of(&self.node).answer_poll(member, ticket, token, Some(seen))?;
         Ok(from_str(&to_string(&reply).unwrap()).unwrap())
     }
@@ -101,7 +101,7 @@ impl Server {
     }
 
     fn stored_verdicts(&self) -> usize {
-        queue::stops(self.node.dir()).complete().count()
+        queue::stops(self.node.directory.dir()).complete().count()
     }
 }
 
@@ -146,7 +146,7 @@ fn only_the_members_own_token_gets_statements() {
     );
 
     let of_another_server = Server::of(&group).token(member);
-    let ticket = server.node.ticket(member);
+    let ticket = server.node.peers.ticket(member);
     for wrong in [ticket, server.token(group.id(2)), of_another_server] {
         let refusal = server.poll_with(member, wrong, seen).unwrap_err();
         assert_eq!(refusal.reason(), Some(Reason::Ticket));
@@ -157,7 +157,8 @@ fn only_the_members_own_token_gets_statements() {
 fn a_token_ends_with_its_members_key() {
     let (mut group, _) = group();
     let server = Server::of(&group);
-    let token = |group: &TestGroup, member| server.node.poll_token(group.id(member), &group.state);
+    let token =
+        |group: &TestGroup, member| server.node.peers.poll_token(group.id(member), &group.state);
     let before = [1, 2, 3].map(|member| token(&group, member).unwrap());
 
     group.rotate(1).unwrap();
@@ -197,7 +198,7 @@ fn a_stop_from_a_poll_denies_is_stored_and_is_passed_on() {
     let seen = server.tag();
     assert!(server.allows());
 
-    server.node.receive_poll(group.id(0), &reply);
+    server.node.peers.receive_poll(group.id(0), &reply);
 
     assert!(server.denies() && !server.allows());
     assert_eq!(server.stored_verdicts(), 1);
@@ -214,7 +215,7 @@ fn a_forged_ballot_from_a_poll_counts_for_nothing() {
     let server = Server::of(&group);
     let seen = server.tag();
 
-    server.node.receive_poll(group.id(0), &reply);
+    server.node.peers.receive_poll(group.id(0), &reply);
 
     assert!(server.allows());
     assert_eq!(
@@ -228,18 +229,20 @@ fn a_stop_from_a_poll_denies_and_is_passed_on_although_it_cannot_be_stored() {
     let (group, reply) = complete_stop();
     let server = Server::of(&group);
     let seen = server.tag();
-    let mut temporary = PENDING_STOPS.path(server.node.dir()).into_os_string();
+    let mut temporary = PENDING_STOPS
+        .path(server.node.directory.dir())
+        .into_os_string();
     temporary.push(".tmp");
     fs::create_dir(&temporary).unwrap();
 
-    server.node.receive_poll(group.id(0), &reply);
+    server.node.peers.receive_poll(group.id(0), &reply);
 
-    assert!(server.denies() && !PENDING_STOPS.exists(server.node.dir()));
+    assert!(server.denies() && !PENDING_STOPS.exists(server.node.directory.dir()));
     assert_eq!(server.poll(group.id(3), seen).statements, reply.statements);
 
     fs::remove_dir(&temporary).unwrap();
-    server.node.refresh_stops();
-    assert!(PENDING_STOPS.exists(server.node.dir()));
+    server.node.directory.refresh_stops();
+    assert!(PENDING_STOPS.exists(server.node.directory.dir()));
 }
 
 #[test]
@@ -248,14 +251,14 @@ fn a_crash_between_denying_and_storing_leaves_the_denial() {
     let server = Server::of(&group);
     let facts = Facts::new(&group.state, group.now);
     let receive = |queue: &mut Queue| queue.receive(&reply.statements, &reply.complete, facts);
-    queue::deny_new_stops(server.node.dir(), facts, &receive).unwrap();
+    queue::deny_new_stops(server.node.directory.dir(), facts, &receive).unwrap();
 
     let server = server.restart(&group);
-    server.node.refresh_stops();
+    server.node.directory.refresh_stops();
     assert!(server.denies() && !server.allows());
     assert_eq!(server.stored_verdicts(), 0);
 
-    server.node.receive_poll(group.id(0), &reply);
+    server.node.peers.receive_poll(group.id(0), &reply);
     assert_eq!(server.stored_verdicts(), 1);
 }
 

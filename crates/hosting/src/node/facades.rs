@@ -6,9 +6,9 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use super::{Node, NodeError, SyncOptions, SyncReport};
 use crate::Follower;
 use crate::history::RestoredEntries;
+use crate::node::{Node, NodeError, SyncOptions, SyncReport};
 use crate::store::installation::roster::ReplicaId;
 use althing::State;
 use althing::authorization::HeadError;
@@ -16,7 +16,7 @@ use althing::authorization::HeadError;
 /// The ledger directory of `node`, for programs that keep side files of their own there.
 #[must_use]
 pub fn ledger_dir(node: &Node) -> &Path {
-    node.dir()
+    node.directory.dir()
 }
 
 /// What a server answers to replicas and peers.
@@ -37,17 +37,17 @@ impl<'a> Replication<'a> {
     /// The random id of this server process.
     #[must_use]
     pub fn instance(&self) -> Option<&'a str> {
-        self.node.instance()
+        self.node.directory.instance()
     }
 
     /// As [`Node::pin`], for a command, which syncs the pins after it has answered.
     pub fn pin_unsynced(&self) -> Result<(), HeadError> {
-        self.node.pin_unsynced()
+        self.node.directory.pin_unsynced()
     }
 
     /// As [`Node::sync`], with options.
     pub fn sync_with(&self, options: SyncOptions) -> Result<SyncReport, NodeError> {
-        self.node.sync_with(options)
+        self.node.syncer.sync_with(options)
     }
 
     /// As [`Node::follow`], for a command that has just synced and must not wait for a hung host twice.
@@ -57,18 +57,18 @@ impl<'a> Replication<'a> {
 
     /// Makes one exchange with every peer, and with former hosts too if `asks_everyone`.
     pub fn gossip(&self, asks_everyone: bool) {
-        self.node.gossip(asks_everyone);
+        self.node.peers.gossip(asks_everyone);
     }
 
     /// Accepts entries that this host signed and then lost. Returns how many entries it has now.
     pub fn restore(&self, offered: &RestoredEntries) -> Result<u64, NodeError> {
-        self.node.restore(offered)
+        self.node.writer.restore(offered)
     }
 
     /// Notes that a replica has synced, with its version if it reports one. `entries` is the size of its ledger, if
     /// known.
     pub fn note_replica(&self, replica: &ReplicaId, version: Option<&str>, entries: Option<u64>) {
-        self.node.note_replica(replica, version, entries);
+        self.node.writer.note_replica(replica, version, entries);
     }
 }
 
@@ -104,7 +104,7 @@ impl ClusterRole<'_> {
     /// Returns whether a cluster has attested the stored checkpoint in the current term.
     #[must_use]
     pub fn follows_cluster(&self, state: &State) -> bool {
-        self.node.follows_cluster(state)
+        self.node.directory.follows_cluster(state)
     }
 }
 
@@ -125,6 +125,6 @@ impl<'a> EnforcementPoints<'a> {
 impl EnforcementPoints<'_> {
     /// Makes this installation confirm the stops that are decided from now on.
     pub fn begin_confirming(&self) {
-        self.node.begin_confirming();
+        self.node.confirmations.begin_confirming();
     }
 }

@@ -1,7 +1,9 @@
 //! The id under which an installation signs confirmations. A copied or restored directory gets a new id, because it
 //! can't account for the leases that the original has taken since. Only a move keeps the id.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
+use std::iter::successors;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 use std::time::UNIX_EPOCH;
@@ -9,10 +11,11 @@ use std::time::UNIX_EPOCH;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use super::{ConfirmationProgress, ConfirmationSigner};
+use crate::node::confirmations::progress::ConfirmationProgress;
 use althing::Digest;
-use althing::authorization::Authorizer;
+use althing::internal::confirmation::{Confirmation, MAX_INSTALLATIONS};
 use althing::internal::side_files::{CONFIRMING, CONFIRMING_LOCK};
+use althing::{LedgerId, NodeId, State};
 
 /// What the operator says, at a restore, about the installation from which the backup was made.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,14 +31,14 @@ pub enum Original {
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub(super) struct Identity {
-    pub(super) id: Uuid,
+pub(in crate::node) struct Identity {
+    pub(in crate::node) id: Uuid,
     /// Differs in every copy of the directory.
     directory: Uuid,
 }
 
 impl Identity {
-    pub(super) fn of(dir: &Path, progress: &ConfirmationProgress) -> Option<Self> {
+    pub(in crate::node) fn of(dir: &Path, progress: &ConfirmationProgress) -> Option<Self> {
         // The lock file is never replaced, so its inode and creation time differ in a copy or a restore. A copy made
         // with hard links shares the lock file, but its directory is newer.
         let lock = CONFIRMING_LOCK.path(dir).symlink_metadata().ok()?;
@@ -57,14 +60,14 @@ impl Identity {
 
     /// As [`of`](Self::of), and also stores the identity in `progress`, so that a backup knows which installation it
     /// came from.
-    pub(super) fn adopt(dir: &Path, progress: &mut ConfirmationProgress) -> Option<Self> {
+    pub(in crate::node) fn adopt(dir: &Path, progress: &mut ConfirmationProgress) -> Option<Self> {
         progress.identity = Some(Self::of(dir, progress)?);
         progress.original = Original::Unknown;
         progress.identity
     }
 }
 
-pub(super) fn id_from(text: &str) -> Uuid {
+pub(in crate::node) fn id_from(text: &str) -> Uuid {
     let hash = Digest::of(text.as_bytes());
     Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
 }
@@ -89,20 +92,32 @@ pub fn set_original(dir: &Path, original: Original) -> io::Result<Option<Uuid>> 
         .map(|identity| identity.id))
 }
 
-impl ConfirmationSigner<'_> {
-    /// Retires the original installation if the operator declared it gone at the restore, when nothing could be signed
-    /// yet.
-    pub(super) fn succeed_original(
-        &mut self,
-        authorizer: &Authorizer,
-        progress: &mut ConfirmationProgress,
-    ) -> io::Result<()> {
-        if let (Original::Gone, Some(original)) = (progress.original, progress.identity)
-            && original.id != self.installation
-        {
-            self.retire(original.id, authorizer, progress)?;
-        }
-        Identity::adopt(self.node.dir(), progress);
-        Ok(())
-    }
+/// `first`, and the ids that follow it with each return. They are derived, so that a crash can't lose one, and so that
+/// all machines on a database choose the same.
+pub(in crate::node) fn ids_from(first: Uuid) -> impl Iterator<Item = Uuid> {
+    successors(Some(first), |id| Some(id_from(&format!("after {id}")))).take(MAX_INSTALLATIONS + 1)
+}
+
+pub(in crate::node) fn first_database_id(ledger: LedgerId) -> Uuid {
+    id_from(&format!("database {ledger}"))
+}
+
+pub(in crate::node) fn is_database_id(id: Uuid, ledger: LedgerId) -> bool {
+    ids_from(first_database_id(ledger)).any(|candidate| candidate == id)
+}
+
+/// The members whose machines on a database have enrolled. Of one installation's `enrolments`, the last counts.
+pub(in crate::node) fn enrolled_on_databases(
+    enrolments: &[Confirmation],
+    state: &State,
+) -> BTreeSet<NodeId> {
+    let latest: BTreeMap<_, _> = enrolments
+        .iter()
+        .map(|it| ((it.member, it.installation), it.since))
+        .collect();
+    latest
+        .into_iter()
+        .filter(|((_, id), since)| since.is_some() && is_database_id(*id, state.ledger))
+        .map(|((member, _), _)| member)
+        .collect()
 }

@@ -4,8 +4,8 @@ use std::fmt;
 
 use serde::Serialize;
 
-use super::{OtherStop, StopOutcome, StopSummary};
 use crate::node::NodeError;
+use crate::node::signer::{OtherStop, StopOutcome, StopSummary};
 use althing::plan::Purpose;
 use althing::{Command, Entry, ProposalId};
 
@@ -105,3 +105,6 @@ impl Submission {
         self.entries.as_deref()
     }
 }
+
+/// The entries that followed from one statement, or why there are none.
+pub(super) type SubmitResult = Result<Vec<Entry>, NodeError>;
