@@ -34,15 +34,15 @@ FAULTS = {
     ),
     "a former host ignores the election": (
         "host",
-        "crates/hosting/src/node/election.rs",
-        "change_role(self.dir(), Some(url))?;",
-        "if PLANTED { return Ok(()); } change_role(self.dir(), Some(url))?;",
+        "crates/hosting/src/node/host_writer/election.rs",
+        "change_role(self.directory.dir(), Some(url))?;",
+        "if PLANTED { return Ok(()); } change_role(self.directory.dir(), Some(url))?;",
     ),
     "peers drop pending stops": (
         "host",
-        "crates/hosting/src/node/exchange.rs",
-        "let known = self.ledger.last_view().map(|view| self.shared_stops(&view));",
-        "if PLANTED { return false; } let known = self.ledger.last_view().map(|view| self.shared_stops(&view));",
+        "crates/hosting/src/node/peers/exchange.rs",
+        "fn lacks_any(&self, statements: &[Command]) -> bool {",
+        "fn lacks_any(&self, statements: &[Command]) -> bool { if PLANTED { return false; }",
     ),
     "a pending stop never denies": (
         "host",

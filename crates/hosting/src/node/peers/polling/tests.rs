@@ -5,7 +5,7 @@ use serde_json::{from_str, to_string, to_value};
 use tempfile::TempDir;
 
 use super::*;
-use crate::node::Serving;
+use crate::node::{Node, Serving};
 use althing::internal::side_files::PENDING_STOPS;
 use althing::ledger::LedgerOptions;
 use althing::testing::{SignatureMode, TestGroup, actions};
