@@ -6,8 +6,9 @@
 //!
 //! # The parts
 //!
-//! `Node` only delegates. Each of its parts has a folder, owns its state, and uses only the parts above it.
-//! `tests/it/architecture.rs` reads the order from this table.
+//! `Node` only delegates: `methods.rs` documents each call, and a part implements it under the same name. Each part has
+//! a folder, owns its state, and uses only the parts above it. `tests/it/architecture.rs` reads the order from this
+//! table.
 //!
 //! | part | job |
 //! | --- | --- |

@@ -100,17 +100,14 @@ impl Directory {
         });
     }
 
-    /// Implements `Node::ledger`.
     pub(super) const fn ledger(&self) -> &Ledger {
         &self.ledger
     }
 
-    /// Implements `Node::role`.
     pub(super) fn role(&self) -> Role {
         self.local().role()
     }
 
-    /// Implements `Node::close`.
     pub(super) fn close(&self) {
         self.ledger.close();
     }
@@ -120,7 +117,6 @@ impl Directory {
         Some(&self.server.get()?.instance)
     }
 
-    /// Implements `Node::is_host`.
     pub(super) fn is_host(&self) -> bool {
         matches!(followed_host(self.dir()), Ok(None)) && !CLUSTER.exists(self.dir())
     }

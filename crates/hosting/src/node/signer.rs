@@ -125,7 +125,6 @@ impl Signer {
         }
     }
 
-    /// Implements `Node::propose`.
     pub(super) fn propose(
         &self,
         key: &JournaledKey,
@@ -139,7 +138,6 @@ impl Signer {
         Ok(committed.into_submission(id))
     }
 
-    /// Implements `Node::vote`.
     pub(super) fn vote(
         &self,
         key: &mut JournaledKey,
@@ -152,7 +150,6 @@ impl Signer {
         Ok(committed.into_submission(proposal))
     }
 
-    /// Implements `Node::prepare`.
     pub(super) fn prepare(&self, member: NodeId, intent: &Intent) -> Result<Plan, NodeError> {
         self.plans().read_before_repeat(intent)?;
         let prepare = || {
@@ -172,7 +169,6 @@ impl Signer {
         }
     }
 
-    /// Implements `Node::commit`.
     pub(super) fn commit(
         &self,
         key: &mut JournaledKey,
@@ -181,7 +177,6 @@ impl Signer {
         self.commit_logged(key, plan, |_| Ok(()))
     }
 
-    /// Implements `Node::commit_logged`.
     pub(super) fn commit_logged(
         &self,
         key: &mut JournaledKey,
@@ -270,10 +265,10 @@ impl Plans<'_> {
         if plan.ledger != state.ledger {
             let reason = Reason::Guarded {
                 code: "plan.other-group",
-                hint: "commit it on a signer of the group that it was prepared for",
+                hint: "commit it on a node of the group that it was prepared for",
             };
             return Err(reason.because(format!(
-                "this plan is for the ledger {}, but this signer has the ledger {}, so nothing was signed",
+                "this plan is for the ledger {}, but this node has the ledger {}, so nothing was signed",
                 plan.ledger, state.ledger
             )));
         }

@@ -50,7 +50,6 @@ impl StopConfirmer {
         Ok(true)
     }
 
-    /// Implements `Node::anchor_records`.
     pub(in crate::node) fn anchor_records(&self, name: &Slug) -> Result<(), NodeError> {
         let mut next = NextAnchor::current(self, Some(name))?;
         // A program that doesn't follow the host would never send a kept anchor.
@@ -72,7 +71,6 @@ impl StopConfirmer {
         Ok(())
     }
 
-    /// Implements `Node::verify_records`.
     pub(in crate::node) fn verify_records(&self, name: &Slug) -> Result<RecordAudit, NodeError> {
         let state = self.directory.ledger().state()?;
         let member = self.anchor_key(&state)?.head_signer(&state)?;

@@ -30,7 +30,6 @@ const POLL: Duration = Duration::from_millis(200);
 const ATTEMPTS: usize = 3;
 
 impl StopConfirmer {
-    /// Implements `Node::cosigned_state`.
     pub(in crate::node) fn cosigned_state(
         &self,
         signers: &mut [JournaledKey],
@@ -72,7 +71,6 @@ impl StopConfirmer {
         })
     }
 
-    /// Implements `Node::kept_checkpoints`.
     pub(in crate::node) fn kept_checkpoints(&self) -> Vec<Checkpoint> {
         kept_checkpoints::load(self.directory.dir())
     }

@@ -27,7 +27,6 @@ impl Directory {
                 .any(|(owner, _)| *owner == member)
     }
 
-    /// Implements `Node::own_member`.
     pub(in crate::node) fn own_member(&self, state: &State) -> Option<NodeId> {
         let keys = self.machine_keys(state);
         let present = keys

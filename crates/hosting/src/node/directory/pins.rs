@@ -6,7 +6,6 @@ use althing::authorization::{HeadError, PinnedHeads};
 use althing::internal::stalls;
 
 impl Directory {
-    /// Implements `Node::pin`.
     pub(in crate::node) fn pin(&self) -> Result<(), HeadError> {
         self.pin_unsynced()?;
         self.pinned_heads.iter().try_for_each(PinnedHeads::sync)

@@ -14,7 +14,6 @@ use althing::ledger::LedgerView;
 use althing::storage::LedgerFiles;
 
 impl Directory {
-    /// Implements `Node::authorizer`.
     pub(in crate::node) fn authorizer(&self) -> Result<Authorizer, Unavailable> {
         if let Some(authorizer) = self.ledger().try_authorizer() {
             return Ok(authorizer);

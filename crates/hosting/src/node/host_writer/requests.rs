@@ -130,7 +130,6 @@ impl HostWriter {
         )
     }
 
-    /// Implements `Node::checkpoint`.
     pub(in crate::node) fn checkpoint(
         &self,
         cosigned: Option<Checkpoint>,

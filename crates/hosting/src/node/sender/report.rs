@@ -157,7 +157,6 @@ impl Replication<'_> {
 }
 
 impl Sender {
-    /// Implements `Node::report`.
     pub(in crate::node) fn report(&self) -> Result<NodeReport, NodeError> {
         let view = self.directory.latest_view()?;
         let (state, now, dir) = (
@@ -209,7 +208,6 @@ impl Sender {
         Some(progress)
     }
 
-    /// Implements `Node::dismiss`.
     pub(in crate::node) fn dismiss(&self, decision: &DroppedDecision) -> Result<(), NodeError> {
         let view = self.directory.ledger.view()?;
         let facts = Facts::new(&view.state, self.directory.ledger.now());
@@ -219,7 +217,6 @@ impl Sender {
         Ok(self.directory.local().dismiss(decision)?)
     }
 
-    /// Implements `Node::dismiss_lost`.
     pub(in crate::node) fn dismiss_lost(&self) -> Result<usize, NodeError> {
         // A list that can't be read would otherwise count as empty.
         dropped_statements(self.directory.dir())?;
@@ -314,7 +311,6 @@ impl Sender {
         })
     }
 
-    /// Implements `Node::stop_progress_of`.
     pub(in crate::node) fn stop_progress_of(&self, commands: &[Command]) -> Option<StopProgress> {
         let mut proposals = commands.iter().filter_map(proposal_of);
         proposals.find_map(|hash| self.stop_progress(&hash))

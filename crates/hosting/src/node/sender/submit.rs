@@ -30,13 +30,11 @@ use althing::{Command, Entry, LedgerError, Refusal, Timestamp};
 const STARTING: Duration = Duration::from_secs(4);
 
 impl Sender {
-    /// Implements `Node::submit`.
     pub(in crate::node) fn submit(&self, commands: &[Command]) -> Result<Vec<Entry>, NodeError> {
         let outcomes = self.submit_each(commands)?.into_iter();
         Ok(outcomes.collect::<Result<Vec<_>, _>>()?.concat())
     }
 
-    /// Implements `Node::submit_each`.
     pub(in crate::node) fn submit_each(
         &self,
         commands: &[Command],
@@ -134,7 +132,6 @@ impl Sender {
         }
     }
 
-    /// Implements `Node::check_writable`.
     pub(in crate::node) fn check_writable(&self) -> Result<(), NodeError> {
         self.directory.check_given_time()?;
         let admission = self.writer.admission(&[])?;
@@ -157,7 +154,6 @@ impl Sender {
         }
     }
 
-    /// Implements `Node::record_deadlines`.
     pub(in crate::node) fn record_deadlines(&self) -> Result<(), NodeError> {
         self.directory.check_given_time()?;
         match self.writer.admission(&[])? {
@@ -184,7 +180,6 @@ impl Sender {
         }
     }
 
-    /// Implements `Node::confirm_time`.
     pub(in crate::node) fn confirm_time(&self) -> Result<(), NodeError> {
         let (view, at) = (self.directory.ledger.view()?, self.directory.ledger.now());
         if self.directory.situation() == Situation::ClusterNode {

@@ -12,7 +12,6 @@ use althing::authorization::Fault;
 use althing::plan::Intent;
 
 impl Signer {
-    /// Implements `Node::signing_time`.
     pub(in crate::node) fn signing_time(&self) -> Result<Timestamp, NodeError> {
         if self.directory.local().has(Fault::Restored) {
             return Err(self

@@ -20,7 +20,6 @@ use althing::{Action, Decision};
 use althing::{LedgerError, NodeId, ProposalId, State, Timestamp};
 
 impl Signer {
-    /// Implements `Node::signing_state`.
     pub(in crate::node) fn signing_state(&self, now: Timestamp) -> Result<State, NodeError> {
         let view = self.directory.latest_view()?;
         let settled = view.state.settled(now);

@@ -58,7 +58,6 @@ impl From<StopRequest> for Intent {
 }
 
 impl Signer {
-    /// Implements `Node::stop`.
     pub(in crate::node) fn stop(
         &self,
         key: &mut JournaledKey,

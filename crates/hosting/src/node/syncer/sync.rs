@@ -93,7 +93,6 @@ impl SyncOptions {
 }
 
 impl Syncer {
-    /// Implements `Node::sync`.
     pub(in crate::node) fn sync(&self) -> Result<SyncReport, NodeError> {
         let read = self.directory.read_database();
         // The peers may know of a stop even while the database is down.
@@ -251,7 +250,6 @@ impl Syncer {
                 .is_ok_and(|view| has_all(&view))
     }
 
-    /// Implements `Node::step`.
     pub(in crate::node) fn step(&self) -> Result<Option<NodeError>, NodeError> {
         let _receiving = Receiving::begin();
         let read = self.directory.read_database();
