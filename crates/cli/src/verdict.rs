@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::artifact::FilesDenial;
 use crate::commands::outcome::verb;
-use crate::enforcement::decision::Decision;
+use crate::enforcement::check_result::CheckResult;
 use althing::authorization::{LocalDenial, Question};
 use althing::internal::artifacts::Mismatch;
 use althing::internal::ended_grant::EndedGrant;
@@ -24,7 +24,7 @@ const SHOWN_GRANTS: usize = 10;
 
 /// A decision, with the information that is available to explain it.
 pub struct ExplainedVerdict<'a> {
-    decision: &'a Decision,
+    decision: &'a CheckResult,
     context: &'a Context,
     /// The state that the decision is based on. `None` if the decision came from a server or a receipt.
     state: Option<&'a SettledState<'a>>,
@@ -37,7 +37,7 @@ pub struct ExplainedVerdict<'a> {
 
 impl<'a> ExplainedVerdict<'a> {
     pub fn new(
-        decision: &'a Decision,
+        decision: &'a CheckResult,
         context: &'a Context,
         state: Option<&'a SettledState<'a>>,
         files: &'a FilesDenial,
@@ -73,7 +73,7 @@ impl<'a> ExplainedVerdict<'a> {
         text.hanging(format!("{label}: "), Text::of(self.headline()));
         text.append(self.details()).append(hint);
 
-        let Decision { as_of_seq, at, .. } = self.decision;
+        let CheckResult { as_of_seq, at, .. } = self.decision;
         let mut footer = format!("As of entry {as_of_seq}, {}.", layout::time(*at));
         if let Some(age) = self.decision.host_age_seconds {
             let when = match age.get() {
@@ -271,7 +271,7 @@ impl<'a> ExplainedVerdict<'a> {
     ///
     /// Servers state some facts only there, such as an open vote or the end of a freeze, so it has to be reused.
     fn given_sentence(&self) -> String {
-        let Decision {
+        let CheckResult {
             sentence, subject, ..
         } = self.decision;
         let mut sentence =

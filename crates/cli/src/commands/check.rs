@@ -11,7 +11,7 @@ use serde::Serialize;
 use super::proposal::decided;
 use super::receipt::{self, trust::TrustView};
 use crate::artifact::{self, FilesDenial};
-use crate::enforcement::decision::Decision;
+use crate::enforcement::check_result::CheckResult;
 use crate::enforcement::server::{server_url, token_without_server};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -162,7 +162,7 @@ impl<A: View> CommandReport for CheckReport<'_, A> {
 
 fn report(
     answer: impl View,
-    decision: &Decision,
+    decision: &CheckResult,
     files: &FilesDenial,
     text: Text,
     output: &CliOutput,
@@ -250,7 +250,7 @@ pub fn run(
     let (context, artifact) = context_and_files(&asked.context, asked.artifact.as_deref())?;
     if let Some(file) = &asked.receipt {
         let answer = ask_receipt(asked, file, &context, session)?;
-        let decision = Decision::from(&answer.check);
+        let decision = CheckResult::from(&answer.check);
         let files = FilesDenial::default();
         let mut text = ExplainedVerdict::new(&decision, &context, None, &files).text(Text::new());
         text.append(fields(&answer.trust.fields()));
@@ -300,7 +300,7 @@ pub fn run(
     }
 
     let state = found.settled();
-    let decision = Decision::from(&answer);
+    let decision = CheckResult::from(&answer);
     let verdict = ExplainedVerdict::new(&decision, &context, Some(&state), &denial);
     let restated = verdict.restated(&asked.subject, &asked.context, asked.artifact.as_deref());
     let hint = restated.map(|arguments| hint_to_state(&format!("althing check {arguments}")));

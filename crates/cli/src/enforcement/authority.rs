@@ -8,7 +8,7 @@ use parking_lot::Mutex;
 use serde_json::json;
 use uuid::Uuid;
 
-pub use super::decision::Decision;
+pub use super::check_result::CheckResult;
 use super::server::{Server, query, server_url, token_without_server};
 use super::warnings::warn;
 use crate::artifact::FilesDenial;
@@ -150,13 +150,13 @@ impl Authority {
         kind: GrantKind,
         subject: &Subject,
         context: &Context,
-    ) -> Result<Decision, CliError> {
+    ) -> Result<CheckResult, CliError> {
         match self {
             Self::Local { node, .. } => {
                 let authorizer = Replication::of(node).authorizer_in_touch()?;
                 let question = Question::new(kind, subject, context).with_delegations();
                 let answer = authorizer.authorize(question)?;
-                Ok(Decision::from(&AnswerView::check(
+                Ok(CheckResult::from(&AnswerView::check(
                     &authorizer,
                     question,
                     &answer,
@@ -186,10 +186,10 @@ impl Authority {
     pub fn compare_files(
         &self,
         artifact: &Artifact,
-        decision: &Decision,
+        decision: &CheckResult,
         context: &Context,
     ) -> FilesDenial {
-        let Decision {
+        let CheckResult {
             kind, subject, at, ..
         } = decision;
 
@@ -226,7 +226,7 @@ impl Authority {
     }
 
     /// Counts a denied call in a process that keeps running.
-    pub fn count_denial(&self, decision: &Decision, context: &Context) {
+    pub fn count_denial(&self, decision: &CheckResult, context: &Context) {
         match self {
             Self::Local {
                 node,
@@ -248,7 +248,7 @@ impl Authority {
     }
 
     /// Counts a denial that ends this process.
-    pub fn count_denied_start(&self, decision: &Decision, context: &Context) {
+    pub fn count_denied_start(&self, decision: &CheckResult, context: &Context) {
         let Self::Local { node, records, .. } = self else {
             return self.count_denial(decision, context);
         };
@@ -301,7 +301,7 @@ impl Authority {
     /// Records a tool call durably, with the decision that allowed it.
     pub fn record_action(
         &self,
-        yes: &Decision,
+        yes: &CheckResult,
         at: Timestamp,
         context: Context,
         arguments: Option<Digest>,
@@ -343,7 +343,7 @@ impl Authority {
 }
 
 /// The grant that would have allowed a denied request. Without a readable ledger, the denial is counted without it.
-fn ended_grant(node: &Node, denial: &Decision, context: &Context) -> Option<GrantId> {
+fn ended_grant(node: &Node, denial: &CheckResult, context: &Context) -> Option<GrantId> {
     let authorizer = node.authorizer().ok()?;
     authorizer.ended_grant(denial.kind, &denial.subject, context)
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use uuid::Uuid;
 
-use super::authority::{Authority, Decision};
+use super::authority::{Authority, CheckResult};
 use super::server::Server;
 use super::warnings::{note, warn};
 use crate::error::CliError;
@@ -40,7 +40,7 @@ pub struct Holder {
     has_reported_outage: bool,
     has_expiring_token: bool,
     /// The last decision, if it allowed the work.
-    allowed: Option<Decision>,
+    allowed: Option<CheckResult>,
     /// When the last decision gets too old for its grant's freshness limit or the operator's, if there is one.
     fresh_until: Option<Instant>,
     /// True if the server has just said that the same grant still allows the lease.
@@ -61,7 +61,7 @@ impl Holder {
         kind: GrantKind,
         term: Duration,
         context: &Context,
-        decision: &Decision,
+        decision: &CheckResult,
     ) -> Result<Self, CliError> {
         let lease = Lease {
             id: Uuid::new_v4(),
@@ -122,7 +122,7 @@ impl Holder {
         &self.lease
     }
 
-    pub fn decide(&mut self) -> Result<Decision, CliError> {
+    pub fn decide(&mut self) -> Result<CheckResult, CliError> {
         let decision = self.ask();
         if decision.is_ok() && !self.has_warning && std::mem::take(&mut self.has_reported_outage) {
             note("stops reach this wrapper again");
@@ -136,7 +136,7 @@ impl Holder {
         self.has_reported_outage = true;
     }
 
-    fn ask(&mut self) -> Result<Decision, CliError> {
+    fn ask(&mut self) -> Result<CheckResult, CliError> {
         // A renewal does not say how stale the server's ledger is, so a freshness limit requires a full check.
         let has_limit = self.fresh_until.is_some() || self.authority.max_staleness().is_some();
         if std::mem::take(&mut self.is_unchanged)
@@ -295,7 +295,11 @@ impl Holder {
     }
 }
 
-fn fresh_until(authority: &Authority, decision: &Decision, asked_at: Instant) -> Option<Instant> {
+fn fresh_until(
+    authority: &Authority,
+    decision: &CheckResult,
+    asked_at: Instant,
+) -> Option<Instant> {
     asked_at.checked_add(decision.remaining_freshness(authority.max_staleness())?)
 }
 

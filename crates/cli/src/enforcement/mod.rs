@@ -1,7 +1,7 @@
 //! Wrappers that enforce the group's decisions on unmodified programs.
 
 pub mod authority;
-pub mod decision;
+pub mod check_result;
 pub mod helpers;
 mod lease;
 pub mod mcp;

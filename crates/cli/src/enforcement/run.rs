@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use clap::Args;
 
-use super::authority::{Authority, Decision, TokenArgs};
+use super::authority::{Authority, CheckResult, TokenArgs};
 use super::lease::{self, HUNG, Holder};
 use super::process::{Launch, Leftovers, Supervised, not_started};
 use super::server::server_url;
@@ -91,7 +91,7 @@ impl RunArgs {
 
 #[allow(clippy::large_enum_variant, reason = "nearly all news is a decision")]
 enum News {
-    Decided(Decision),
+    Decided(CheckResult),
     /// Why there is no decision, and since when.
     Outage(CliError, Instant),
     /// The latest check failed, and the previous decision is older than the grant's or the operator's freshness limit.
@@ -102,7 +102,7 @@ enum News {
 enum Ending {
     Exited(u8),
     Daemonized,
-    Denied(Decision),
+    Denied(CheckResult),
     Unavailable(CliError),
     Stale(CliError),
     /// The watchdog has signaled the command.
@@ -273,7 +273,7 @@ impl Wrapper<'_> {
         }
     }
 
-    fn ask(&self) -> Result<(GrantKind, Decision), CliError> {
+    fn ask(&self) -> Result<(GrantKind, CheckResult), CliError> {
         let name = &self.args.subject;
         let kind = (self.args.kind).map_or_else(|| kind_of(name, self.authority), Ok)?;
         let decision = self
@@ -282,7 +282,7 @@ impl Wrapper<'_> {
         Ok((kind, decision))
     }
 
-    fn refuse(&mut self, decision: &Decision, is_attempt: bool) -> Obstacle {
+    fn refuse(&mut self, decision: &CheckResult, is_attempt: bool) -> Obstacle {
         self.authority.deliver_spool();
         if is_attempt {
             self.authority.count_denied_start(decision, &self.context);
@@ -310,7 +310,7 @@ impl Wrapper<'_> {
 
     fn explain(
         &self,
-        decision: &Decision,
+        decision: &CheckResult,
         files: &FilesDenial,
         word: impl FnOnce(&ExplainedVerdict<'_>) -> Obstacle,
     ) -> Obstacle {
@@ -326,7 +326,7 @@ impl Wrapper<'_> {
 
     /// Says how denied files differ from the approved ones. A waiting wrapper is denied again and again, so it
     /// compares only when the files or the ledger have changed.
-    fn compare_files(&mut self, decision: &Decision) -> FilesDenial {
+    fn compare_files(&mut self, decision: &CheckResult) -> FilesDenial {
         let Some(artifact) = &self.artifact else {
             return FilesDenial::default();
         };
@@ -352,7 +352,7 @@ impl Wrapper<'_> {
     }
 
     /// Runs the command under a lease. An error ends the wrapper even with `--resume`.
-    fn run_once(&mut self, kind: GrantKind, decision: &Decision) -> Result<Attempt, CliError> {
+    fn run_once(&mut self, kind: GrantKind, decision: &CheckResult) -> Result<Attempt, CliError> {
         self.reporter.end();
         let args = self.args;
         let term = args.tolerance.saturating_add(args.grace);
@@ -392,7 +392,7 @@ impl Wrapper<'_> {
             Ok(decision) if decision.allowed => decision,
             Ok(denial) => {
                 lease::end(self.authority, lease, denial.cause(), true);
-                return Ok(Attempt::Prevented(self.stop(&denial)));
+                return Ok(Attempt::Prevented(self.explain_stop(&denial)));
             }
             Err(error) => {
                 lease::end(self.authority, lease, "not started", false);
@@ -431,7 +431,7 @@ impl Wrapper<'_> {
                 return Ok(Attempt::Finished(code));
             }
             Ending::Daemonized => return Err(daemonized()),
-            Ending::Denied(decision) => self.stop(&decision),
+            Ending::Denied(decision) => self.explain_stop(&decision),
             Ending::Unavailable(error) => Obstacle::long_outage(error, self.args.tolerance),
             Ending::Stale(error) => Obstacle::stale(error),
             Ending::Paused => Obstacle::pause(self.args.tolerance),
@@ -442,7 +442,7 @@ impl Wrapper<'_> {
         Ok(Attempt::Stopped(obstacle))
     }
 
-    fn stop(&self, decision: &Decision) -> Obstacle {
+    fn explain_stop(&self, decision: &CheckResult) -> Obstacle {
         let files = FilesDenial::default();
         self.explain(decision, &files, |verdict| {
             Obstacle::stop(decision, verdict)
@@ -511,7 +511,7 @@ fn has_python_code(artifact: &Artifact) -> bool {
     artifact.files().any(|(name, _)| name.ends_with(".py"))
 }
 
-fn is_allowed(asked: &Result<(GrantKind, Decision), CliError>) -> bool {
+fn is_allowed(asked: &Result<(GrantKind, CheckResult), CliError>) -> bool {
     asked.as_ref().is_ok_and(|(_, decision)| decision.allowed)
 }
 

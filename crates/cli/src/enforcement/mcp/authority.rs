@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::guard::Guard;
 use super::leases::Review;
-use crate::enforcement::authority::{Authority, Decision};
+use crate::enforcement::authority::{Authority, CheckResult};
 use crate::enforcement::lease::{self, Holder, POLL};
 use crate::error::CliError;
 use althing::{Context, Digest, GrantKind, Subject, Timestamp};
@@ -14,13 +14,13 @@ use althing_hosting::internal::{Lease, Point, RENEWAL};
 
 /// Decides on one agent's calls, and keeps their records and leases.
 pub trait CallAuthority: Send + Sync {
-    fn decide(&self, context: &Context) -> Result<Decision, CliError>;
+    fn decide(&self, context: &Context) -> Result<CheckResult, CliError>;
 
-    fn count_denial(&self, decision: &Decision, context: &Context);
+    fn count_denial(&self, decision: &CheckResult, context: &Context);
 
     fn record(
         &self,
-        decision: &Decision,
+        decision: &CheckResult,
         at: Timestamp,
         context: &Context,
         input: Option<Digest>,
@@ -31,7 +31,7 @@ pub trait CallAuthority: Send + Sync {
         &self,
         guard: &Arc<Guard>,
         context: &Context,
-        decision: &Decision,
+        decision: &CheckResult,
     ) -> Result<Lease, CliError>;
 
     fn end_lease(&self, lease: Lease, cause: &str, is_denied: bool);
@@ -48,18 +48,18 @@ pub struct AgentAuthority {
 }
 
 impl CallAuthority for AgentAuthority {
-    fn decide(&self, context: &Context) -> Result<Decision, CliError> {
+    fn decide(&self, context: &Context) -> Result<CheckResult, CliError> {
         self.authority
             .decide(GrantKind::Agent, &self.agent, context)
     }
 
-    fn count_denial(&self, decision: &Decision, context: &Context) {
+    fn count_denial(&self, decision: &CheckResult, context: &Context) {
         self.authority.count_denial(decision, context);
     }
 
     fn record(
         &self,
-        decision: &Decision,
+        decision: &CheckResult,
         at: Timestamp,
         context: &Context,
         input: Option<Digest>,
@@ -72,7 +72,7 @@ impl CallAuthority for AgentAuthority {
         &self,
         guard: &Arc<Guard>,
         context: &Context,
-        decision: &Decision,
+        decision: &CheckResult,
     ) -> Result<Lease, CliError> {
         let holder = Holder::take(
             &self.authority,

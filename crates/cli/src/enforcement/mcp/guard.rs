@@ -17,7 +17,7 @@ use super::claims::CallClaim;
 use super::leases::Leases;
 use super::outage::Contact;
 use super::questions::Questions;
-use crate::enforcement::authority::Decision;
+use crate::enforcement::authority::CheckResult;
 use crate::enforcement::warnings::warn;
 use crate::error::CliError;
 use althing::internal::stalls;
@@ -46,7 +46,7 @@ pub struct Guard {
 /// A context, and the decision for it.
 pub struct Checked {
     pub context: Context,
-    pub decision: Decision,
+    pub decision: CheckResult,
 }
 
 pub fn failed(verb: &str, problem: &str) -> String {
@@ -97,7 +97,7 @@ impl Guard {
         server.write_all(lines.as_bytes())
     }
 
-    pub fn decide(&self, context: &Context) -> Result<Decision, CliError> {
+    pub fn decide(&self, context: &Context) -> Result<CheckResult, CliError> {
         let decision = self.authority.decide(context);
         self.contact.lock().note(&decision);
         decision

@@ -11,7 +11,7 @@ use std::thread;
 use super::calls::CANCEL_TIMEOUT;
 use super::claims::{Call, ClaimVerdict, by_claim};
 use super::guard::{Checked, Guard};
-use crate::enforcement::authority::Decision;
+use crate::enforcement::authority::CheckResult;
 use crate::error::CliError;
 use althing::{Context, GrantId};
 use althing_hosting::internal::Lease;
@@ -29,7 +29,7 @@ pub struct Leases {
 /// Why the server's work has to end.
 #[derive(Clone)]
 pub enum InterruptionCause {
-    Denied(Box<Decision>),
+    Denied(Box<CheckResult>),
     Unavailable(String),
     /// The watchdog has signaled the server.
     Paused,
@@ -63,7 +63,7 @@ impl Guard {
     pub fn hold(
         self: &Arc<Self>,
         context: &Context,
-        decision: &Decision,
+        decision: &CheckResult,
     ) -> Result<bool, CliError> {
         let (mut leases, grant) = (self.leases.lock(), decision.grant);
         if leases.is_closed || leases.open.contains_key(&grant) {
@@ -75,7 +75,7 @@ impl Guard {
     }
 
     /// Acts on a new decision for the context with which the lease on `grant` was taken.
-    pub fn review(self: &Arc<Self>, grant: Option<GrantId>, decision: &Decision) -> Review {
+    pub fn review(self: &Arc<Self>, grant: Option<GrantId>, decision: &CheckResult) -> Review {
         if decision.allowed && decision.grant == grant {
             return Review::Kept;
         }
@@ -147,7 +147,7 @@ impl Guard {
         has_any
     }
 
-    fn end_if_idle(&self, grant: Option<GrantId>, decision: &Decision) -> bool {
+    fn end_if_idle(&self, grant: Option<GrantId>, decision: &CheckResult) -> bool {
         // A call that was allowed a moment ago may not be among the live calls yet.
         let Some(_admitting) = self.admitting.try_lock() else {
             return false;

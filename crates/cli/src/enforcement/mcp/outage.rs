@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use crate::enforcement::authority::Decision;
+use crate::enforcement::authority::CheckResult;
 use crate::enforcement::lease::HUNG;
 use crate::error::CliError;
 use althing_hosting::internal::RENEWAL;
@@ -26,7 +26,7 @@ impl Contact {
         }
     }
 
-    pub fn note(&mut self, checked: &Result<Decision, CliError>) {
+    pub fn note(&mut self, checked: &Result<CheckResult, CliError>) {
         match checked {
             Ok(_) => *self = Self::new(self.tolerance),
             Err(error) => {

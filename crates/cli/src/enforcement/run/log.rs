@@ -4,7 +4,7 @@
 //! Its lines are never wrapped, because log collectors take each line for one event.
 
 use super::obstacle::Obstacle;
-use crate::enforcement::authority::Decision;
+use crate::enforcement::authority::CheckResult;
 use crate::enforcement::warnings;
 use althing::SubjectName;
 use althing::artifacts::Artifact;
@@ -31,7 +31,7 @@ impl ResumeLog {
         }
     }
 
-    pub fn started(&mut self, pid: u32, decision: &Decision, artifact: Option<&Artifact>) {
+    pub fn started(&mut self, pid: u32, decision: &CheckResult, artifact: Option<&Artifact>) {
         let mut facts = vec![format!("pid {pid}")];
         facts.extend(
             decision

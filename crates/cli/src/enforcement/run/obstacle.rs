@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use crate::artifact::FilesDenial;
-use crate::enforcement::authority::Decision;
+use crate::enforcement::authority::CheckResult;
 use crate::error::{CliError, ErrorLayout};
 use crate::exit::ExitReason;
 use crate::verdict::{ExplainedVerdict, hint_to_state};
@@ -33,7 +33,7 @@ pub(super) struct Obstacle {
 impl Obstacle {
     /// A denied start. `restated` is the command that would state the grant's limits.
     pub fn refusal(
-        decision: &Decision,
+        decision: &CheckResult,
         verdict: &ExplainedVerdict<'_>,
         files: &FilesDenial,
         restated: Option<String>,
@@ -70,7 +70,7 @@ impl Obstacle {
     }
 
     /// A denial of a command that was allowed before.
-    pub fn stop(decision: &Decision, verdict: &ExplainedVerdict<'_>) -> Self {
+    pub fn stop(decision: &CheckResult, verdict: &ExplainedVerdict<'_>) -> Self {
         let message = format!("stopped the command. {}", decision.sentence);
         let mut error = CliError::new(ExitReason::Refused, "run.stopped", message);
         error.layout = Some(ErrorLayout {

@@ -4,7 +4,7 @@ use serde::Deserialize as _;
 use serde_json::Value;
 
 use super::Server;
-use crate::enforcement::decision::Decision;
+use crate::enforcement::check_result::CheckResult;
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use althing::{Context, GrantKind, Seconds, Subject};
@@ -18,7 +18,7 @@ impl Server {
         kind: GrantKind,
         subject: &Subject,
         context: &Context,
-    ) -> Result<Decision, CliError> {
+    ) -> Result<CheckResult, CliError> {
         let mut asked = query(Some(kind), subject, context);
         if kind == GrantKind::Agent {
             asked.push(("delegations", true.to_string()));
@@ -27,9 +27,12 @@ impl Server {
     }
 
     /// Returns the decision and the server's JSON. An allowing decision that is too stale for this machine is an error.
-    pub fn check(&self, query: Vec<(&'static str, String)>) -> Result<(Decision, Value), CliError> {
+    pub fn check(
+        &self,
+        query: Vec<(&'static str, String)>,
+    ) -> Result<(CheckResult, Value), CliError> {
         let json = self.send("/v1/check", &query, None)?;
-        let mut decision = Decision::deserialize(&json).map_err(|error| {
+        let mut decision = CheckResult::deserialize(&json).map_err(|error| {
             let message = format!("the server returned an invalid decision: {error}");
             CliError::new(ExitReason::Failure, "host.malformed", message)
         })?;
@@ -45,7 +48,7 @@ impl Server {
         Ok((decision, json))
     }
 
-    fn require_fresh(&self, decision: &Decision) -> Result<(), CliError> {
+    fn require_fresh(&self, decision: &CheckResult) -> Result<(), CliError> {
         let (Some(limit), Some(staleness)) = (self.max_staleness, decision.staleness_seconds)
         else {
             return Ok(());
@@ -73,7 +76,7 @@ impl Server {
     }
 
     /// Repeats a denied check at the server's gate, which counts the denials of all clients together.
-    pub fn count_denial(&self, decision: &Decision) {
+    pub fn count_denial(&self, decision: &CheckResult) {
         let token = self.token();
         let header = token
             .as_ref()

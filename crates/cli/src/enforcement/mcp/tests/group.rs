@@ -9,7 +9,7 @@ use serde_json::json;
 use uuid::Uuid;
 
 use super::dice::Dice;
-use crate::enforcement::authority::Decision;
+use crate::enforcement::authority::CheckResult;
 use crate::enforcement::mcp::authority::CallAuthority;
 use crate::enforcement::mcp::guard::Guard;
 use crate::error::CliError;
@@ -85,12 +85,12 @@ pub struct Group {
     pub is_disk_full: bool,
 }
 
-static DENIAL: LazyLock<Decision> = LazyLock::new(|| {
+static DENIAL: LazyLock<CheckResult> = LazyLock::new(|| {
     let denial = json!({
         "allowed": false, "sentence": "Denied.", "obligations": {}, "outside": [], "as_of_seq": 1, "kind": "agent",
         "subject": "urn:agent:booker", "reason": "out-of-scope", "at": "2027-01-01T00:00:00.000000Z",
     });
-    Decision::deserialize(denial).unwrap()
+    CheckResult::deserialize(denial).unwrap()
 });
 
 impl Group {
@@ -121,7 +121,7 @@ impl Group {
     }
 
     /// As in a ledger, the newest grant that covers the context decides.
-    pub fn decide(&self, context: &Context) -> Decision {
+    pub fn decide(&self, context: &Context) -> CheckResult {
         let action = Action::of(context);
         let mut decision = DENIAL.clone();
         match self.grants.iter().rfind(|grant| grant.covers(action)) {
@@ -160,17 +160,17 @@ impl Group {
 }
 
 impl CallAuthority for Arc<Mutex<Group>> {
-    fn decide(&self, context: &Context) -> Result<Decision, CliError> {
+    fn decide(&self, context: &Context) -> Result<CheckResult, CliError> {
         Ok(self.lock().decide(context))
     }
 
-    fn count_denial(&self, decision: &Decision, _: &Context) {
+    fn count_denial(&self, decision: &CheckResult, _: &Context) {
         assert!(!decision.allowed);
     }
 
     fn record(
         &self,
-        decision: &Decision,
+        decision: &CheckResult,
         _: Timestamp,
         context: &Context,
         _: Option<Digest>,
@@ -193,7 +193,7 @@ impl CallAuthority for Arc<Mutex<Group>> {
         &self,
         _: &Arc<Guard>,
         context: &Context,
-        decision: &Decision,
+        decision: &CheckResult,
     ) -> Result<Lease, CliError> {
         let mut group = self.lock();
         let earlier = group

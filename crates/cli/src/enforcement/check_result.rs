@@ -14,7 +14,7 @@ use althing_views::authorizations::CheckView;
 
 /// The field names match a check's JSON form.
 #[derive(Clone, Deserialize)]
-pub struct Decision {
+pub struct CheckResult {
     pub allowed: bool,
     pub sentence: String,
     pub grant: Option<GrantId>,
@@ -47,7 +47,7 @@ fn known_denial<'de, D: Deserializer<'de>>(json: D) -> Result<Option<LocalDenial
     Ok(name.and_then(|name| name.parse().ok()))
 }
 
-impl Decision {
+impl CheckResult {
     /// The reason in a word, such as `revoked` or `blocked`.
     pub fn cause(&self) -> &'static str {
         self.local_denial
@@ -86,7 +86,7 @@ impl Decision {
     }
 }
 
-impl From<&CheckView> for Decision {
+impl From<&CheckView> for CheckResult {
     fn from(view: &CheckView) -> Self {
         let obligations = view.obligations.iter();
         Self {
@@ -114,7 +114,7 @@ impl From<&CheckView> for Decision {
     }
 }
 
-impl From<&AnswerView> for Decision {
+impl From<&AnswerView> for CheckResult {
     fn from(answer: &AnswerView) -> Self {
         Self {
             local_denial: answer.local_denial,
@@ -144,7 +144,7 @@ mod tests {
         for (name, value) in fields.as_object().unwrap() {
             answer[name] = value.clone();
         }
-        let decision = Decision::deserialize(answer).unwrap();
+        let decision = CheckResult::deserialize(answer).unwrap();
         let remaining = decision.remaining_freshness(Seconds::new(20));
         remaining.map(|time| time.as_secs())
     }
