@@ -8,17 +8,22 @@ use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 
-use crate::rules::Constitution;
-use crate::rules::event::Consensus;
+use crate::chain::entry::Entry;
+use crate::chain::line::Head;
+use crate::ledger::Ledger;
+use crate::rules::action::Action;
+use crate::rules::event::{Consensus, Event};
 use crate::rules::evidence::Evidence;
+use crate::rules::kind::{Decision, ProposalKind};
 use crate::rules::state::{CastVote, ProposalState};
+use crate::rules::{Constitution, State};
+use crate::values::digest::Digest;
+use crate::values::id::{NodeId, ProposalId};
 use crate::values::slug::Slug;
 use crate::values::text::named_enum;
-use crate::view::Pager;
-use crate::{
-    Action, Decision, Digest, Entry, Event, Head, Ledger, LedgerError, NodeId, ProposalId,
-    ProposalKind, State, Timestamp, Weight,
-};
+use crate::values::time::Timestamp;
+use crate::values::weight::Weight;
+use crate::view::{LedgerError, Pager};
 
 named_enum! {
     /// The operations of the audit format. Other events, such as freezes, have no audit entry.

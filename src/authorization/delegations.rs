@@ -1,4 +1,4 @@
-//! Questions that include delegations: an agent may act under its own grant, or under a delegation from another agent.
+//! Chooses the grant that answers a check: the subject's own, or for an agent a delegation from another agent.
 
 use super::Question;
 use crate::rules::State;

@@ -109,10 +109,21 @@ fn the_readme_lists_every_module() {
     assert_eq!(found, BTreeSet::from_iter(listed));
 }
 
+/// The first word of each path in `line` that starts at the library's root. `place` is a file below `src`.
+fn root_paths<'a>(place: &str, line: &'a str) -> Vec<&'a str> {
+    let (_, file) = place.rsplit_once("/src/").unwrap();
+    let depth = file.split('/').count() - usize::from(file.contains("/mod.rs:"));
+    let starts = ["crate::".to_owned(), "super::".repeat(depth)];
+    let paths = starts.iter().flat_map(|it| line.split(it.as_str()).skip(1));
+    let words = paths.filter_map(|it| it.split(|c: char| !c.is_alphanumeric() && c != '_').next());
+    words.collect()
+}
+
 #[test]
 fn a_module_uses_only_those_above_it_in_the_readme() {
     let modules = modules_in_order();
-    let top_layer = modules.iter().position(|name| *name == "records").unwrap();
+    // The root's names hide the module that they come from, and `group` is the last that gives it one.
+    let sees_root = modules.iter().position(|name| *name == "group").unwrap();
     let code = code_below("src");
     for (index, module) in modules.iter().enumerate() {
         let own = [format!("/src/{module}/"), format!("/src/{module}.rs")];
@@ -120,15 +131,18 @@ fn a_module_uses_only_those_above_it_in_the_readme() {
             if !own.iter().any(|path| place.contains(path)) {
                 continue;
             }
-            for after in line.split("crate::").skip(1) {
-                let mut words = after.split(|c: char| !c.is_alphanumeric() && c != '_');
-                let name = words.next().unwrap_or_default();
-                let is_allowed = match modules.iter().position(|other| *other == name) {
-                    Some(used) => used <= index,
-                    // The root's names hide the module that they come from, so only the top layer may use them.
-                    None => index > top_layer,
-                };
-                assert!(is_allowed, "{place}: {module} must not use {name:?}");
+            for name in root_paths(place, line) {
+                match modules.iter().position(|other| *other == name) {
+                    Some(used) => assert!(
+                        used <= index,
+                        "{place}: `{name}` is below `{module}` in src/README.md. Move the shared code up, or pass \
+                         the value in"
+                    ),
+                    None => assert!(
+                        index >= sees_root,
+                        "{place}: import each name from its own module, with one `use crate::MODULE` for each"
+                    ),
+                }
             }
         }
     }
