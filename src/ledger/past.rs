@@ -3,6 +3,8 @@
 use std::str::FromStr;
 use std::sync::Arc;
 
+use chrono::DateTime;
+
 use crate::chain::line::{Head, Line};
 use crate::replay::{Replay, ReplayError};
 use crate::rules::State;
@@ -40,13 +42,11 @@ impl FromStr for HistoryPoint {
 /// Printed times are cut to the minute or the second, so an entry that is shown at 11:00:02 was made a little later.
 /// Such a time therefore stands for its last microsecond. RFC 3339 times, which programs write, are exact.
 fn last_instant(text: &str, start: Timestamp, now: Timestamp) -> Timestamp {
-    let is_clock = |word: &&str| {
-        word.contains(':')
-            && word
-                .bytes()
-                .all(|byte| byte == b':' || byte.is_ascii_digit())
-    };
-    let clock = text.split_whitespace().find(is_clock).unwrap_or_default();
+    let mut numbers = text.split(|it: char| !it.is_ascii_digit() && it != ':' && it != '.');
+    let clock = numbers.find(|it| it.contains(':')).unwrap_or_default();
+    if clock.contains('.') || DateTime::parse_from_rfc3339(text.trim()).is_ok() {
+        return start;
+    }
     let micros = match clock.matches(':').count() {
         1 => 60_000_000,
         2 => 1_000_000,
@@ -63,7 +63,7 @@ fn last_instant(text: &str, start: Timestamp, now: Timestamp) -> Timestamp {
 }
 
 impl HistoryPoint {
-    /// Reads a point that a user has typed. A time as Althing prints it includes its whole minute or second.
+    /// Reads a point that a user has typed. A time includes its whole minute or second, unless it is in RFC 3339.
     ///
     /// # Errors
     /// If it is neither an entry's number nor a time.
@@ -233,6 +233,9 @@ mod tests {
             ("2027-03-10 11:00:02", "2027-03-10T11:00:02.999999Z"),
             ("2027-03-10 12:00 UTC", "2027-03-10T12:00:20.000000Z"),
             ("2027-03-10 11:00:02.5", "2027-03-10T11:00:02.500000Z"),
+            ("2027-03-10T11:00", "2027-03-10T11:00:59.999999Z"),
+            ("2027-03-10T12:00+01:00", "2027-03-10T11:00:59.999999Z"),
+            ("2027-03-10T12:00:02+01:00", "2027-03-10T11:00:02.000000Z"),
             ("2027-03-10T11:00:02Z", "2027-03-10T11:00:02.000000Z"),
             ("2027-03-10", "2027-03-10T00:00:00.000000Z"),
         ] {
