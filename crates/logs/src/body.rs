@@ -13,7 +13,6 @@ use crate::codes;
 use crate::decoder::{Decoder, Notes};
 use crate::detect::{Flow, Origin};
 use crate::row::Row;
-use crate::text::BadByte;
 use crate::{CHUNK_BYTES, Format, ImportReport, LogError, Result};
 
 const MAX_BYTES: usize = 16 << 20;
@@ -35,7 +34,8 @@ pub struct Rows {
     lines: Vec<u8>,
     format: Format,
     notes: Notes,
-    bad_byte: Option<BadByte>,
+    /// Whether the rows have the right letters.
+    letters: Result,
 }
 
 impl Rows {
@@ -45,16 +45,18 @@ impl Rows {
     /// [`LogError`] for binary or malformed input, and beyond 16 MiB of rows.
     pub fn decode(bytes: &[u8], format: Format, options: &Arc<LogOptions>) -> Result<Self> {
         let (mut decoder, mut lines) = (Decoder::new(options, format, Origin::Stream), Vec::new());
-        let mut bad_byte = None;
+        let mut letters = Ok(());
         decoder.push(bytes, Flow::End, &mut |row| {
-            bad_byte = bad_byte.or(row.bad_byte);
+            if letters.is_ok() {
+                letters = row.require_text();
+            }
             append_limited(&mut lines, row.bytes).map(|()| lines.push(b'\n'))
         })?;
         Ok(Self {
             lines,
             format: decoder.format(),
             notes: decoder.notes(),
-            bad_byte,
+            letters: letters.and_then(|()| decoder.check_named_encoding()),
         })
     }
 
@@ -71,13 +73,15 @@ impl Rows {
     ) -> Result<Self> {
         let mut decoder = Decoder::new(options, format, name.map_or(Origin::Stream, Origin::of));
         let (mut lines, mut chunk, mut flow) = (Vec::new(), vec![0; CHUNK_BYTES], Flow::More);
-        let mut bad_byte = None;
+        let mut letters = Ok(());
         while count > 0 && flow == Flow::More {
             let read = input.read(&mut chunk)?;
             flow = if read == 0 { Flow::End } else { Flow::More };
             decoder.push(&chunk[..read], flow, &mut |row| {
                 if count > 0 && !row.bytes.is_empty() {
-                    bad_byte = bad_byte.or(row.bad_byte);
+                    if letters.is_ok() {
+                        letters = row.require_text();
+                    }
                     count -= 1;
                     lines.extend([row.bytes, b"\n"].concat());
                 }
@@ -89,7 +93,7 @@ impl Rows {
             lines,
             format: decoder.format(),
             notes: decoder.notes(),
-            bad_byte,
+            letters: letters.and_then(|()| decoder.check_named_encoding()),
         })
     }
 
@@ -102,9 +106,9 @@ impl Rows {
     /// Checks that every row could be decoded. Otherwise its bad bytes would be recorded as U+FFFD.
     ///
     /// # Errors
-    /// [`LogError`] with the first line that is not valid in the log's encoding.
+    /// [`LogError`] with the first line that is not valid in the log's encoding, or for UTF-8 that is named otherwise.
     pub fn check_encoding(&self) -> Result {
-        self.bad_byte.map_or(Ok(()), |bad| Err(bad.in_log()))
+        self.letters.clone()
     }
 
     /// Checks that every row would be read correctly.

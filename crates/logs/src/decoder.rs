@@ -256,6 +256,11 @@ impl Decoder {
         self.rows.format
     }
 
+    /// As [`Text::check_named_encoding`]. Call it at the end of the input.
+    pub(crate) fn check_named_encoding(&self) -> Result {
+        self.text.check_named_encoding()
+    }
+
     pub(crate) fn notes(&self) -> Notes {
         let notes = self.rows.notes;
         Notes {

@@ -107,6 +107,9 @@ impl<'a> FileReader<'a> {
         self.overlap
             .drain(..self.overlap.len().saturating_sub(OVERLAP_BYTES));
 
+        if read == 0 && self.tolerance == Tolerance::Strict {
+            self.decoder.check_named_encoding()?;
+        }
         let flow = match read {
             0 if self.log.is_final => Flow::End,
             0 => Flow::Idle,

@@ -147,6 +147,9 @@ impl Importer {
             }
         }
 
+        if is_spooling {
+            decoder.check_named_encoding()?;
+        }
         checker.finish()?;
         spool.rewind()?;
         BufReader::new(spool.get_mut())

@@ -81,8 +81,25 @@ impl Text {
                 recent: Vec::new(),
                 line: 1,
                 bad_byte: None,
+                as_utf8: (encoding != UTF_8).then(Utf8Check::default),
             },
         }
+    }
+
+    /// Refuses input that is all UTF-8 although a code page is named for it. Most code pages decode any bytes, so
+    /// nothing else would notice, and an erasure would then miss the garbled names.
+    pub(crate) fn check_named_encoding(&self) -> Result {
+        let encoding = self.letters.decoder.encoding();
+        let is_utf8 = (self.letters.as_utf8.as_ref()).is_some_and(Utf8Check::has_passed);
+        if encoding == UTF_8 || !is_utf8 {
+            return Ok(());
+        }
+        let message = format!(
+            "the log is valid UTF-8, so {0} would garble its letters; name the encoding utf-8 instead. If it really \
+             is {0}, --lenient reads it so",
+            encoding.name()
+        );
+        Err(LogError::new(codes::RECORD_ENCODING, message))
     }
 
     /// Returns whether the input is neither gzip nor UTF-16, so that its lines are the lines of the decoded text.
@@ -143,10 +160,38 @@ struct Letters {
     /// The line at which the next chunk starts.
     line: usize,
     bad_byte: Option<BadByte>,
+    /// Present while input in another named encoding is also valid UTF-8.
+    as_utf8: Option<Utf8Check>,
+}
+
+#[derive(Default)]
+struct Utf8Check {
+    /// The start of a character that the next chunk has to complete.
+    rest: Vec<u8>,
+    has_non_ascii: bool,
+}
+
+impl Utf8Check {
+    fn then(mut self, input: &[u8]) -> Option<Self> {
+        self.has_non_ascii |= !input.is_ascii();
+        self.rest.extend_from_slice(input);
+        let valid = match str::from_utf8(&self.rest) {
+            Ok(text) => text.len(),
+            Err(cut) if cut.error_len().is_none() => cut.valid_up_to(),
+            Err(_) => return None,
+        };
+        self.rest.drain(..valid);
+        Some(self)
+    }
+
+    const fn has_passed(&self) -> bool {
+        self.has_non_ascii && self.rest.is_empty()
+    }
 }
 
 impl Letters {
     fn push(&mut self, input: &[u8], is_last: bool, next: Next<'_>) -> Result {
+        self.as_utf8 = self.as_utf8.take().and_then(|check| check.then(input));
         // Valid UTF-8 needs no copy, unless the decoder holds the start of a character or of a byte order mark.
         let is_between_letters = self.decoder.latin1_byte_compatible_up_to(&[]).is_some();
         let text = if self.decoder.encoding() == UTF_8

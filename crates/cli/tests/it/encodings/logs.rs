@@ -157,6 +157,47 @@ fn a_log_is_read_with_the_right_letters_or_refused_whole_at_every_entrance() {
 }
 
 #[test]
+fn utf_8_is_refused_under_the_name_of_a_code_page() {
+    use Entrance::*;
+
+    let place = Place::founded();
+    let server = serve(&place);
+    let named = Some("windows-1250");
+    // Long enough for a letter to lie across two chunks.
+    let long = format!("{TABLE}3;Anna;{}\r\n", "€".repeat(200_000));
+    for (entrance, text) in [
+        (File, TABLE),
+        (File, LINES),
+        (File, &long),
+        (Gzip, TABLE),
+        (Mapping, TABLE),
+        (Pipe, TABLE),
+        (Redirected, LINES),
+        (Http, LINES),
+    ] {
+        let refusal = enter(&place, &server, entrance, text.as_bytes(), named);
+        assert!(refusal.unwrap().contains("valid UTF-8"), "{entrance:?}");
+    }
+    assert_eq!(records(&place).len(), 0);
+
+    // In Windows-1250, the first name is valid UTF-8 by chance.
+    let by_chance = "request;user;output\r\n1;Anna;PÓŁ\r\n";
+    for text in [
+        &format!("{by_chance}2;Anna;ból\r\n"),
+        "request;output\r\n3;ASCII\r\n",
+    ] {
+        let log = Saved::Windows1250.bytes(text);
+        assert_eq!(enter(&place, &server, File, &log, named), None);
+    }
+    place.file("log", Saved::Windows1250.bytes(by_chance));
+    place.ok(&format!(
+        "{RECORD} --again --encoding windows-1250 --lenient log"
+    ));
+    let outputs = Vec::from_iter(records(&place).iter().map(|it| it["output"].clone()));
+    assert_eq!(outputs, ["\"PÓŁ\"", "\"ból\"", "\"ASCII\"", "\"PÓŁ\""]);
+}
+
+#[test]
 fn an_inventory_is_read_with_the_right_letters_or_refused_at_every_entrance() {
     let place = Place::founded();
     let server = serve(&place);

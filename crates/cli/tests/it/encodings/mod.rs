@@ -45,7 +45,7 @@ fn in_windows_1250(letter: char) -> u8 {
         'ł' => 0xb3,
         'ż' => 0xbf,
         'ę' => 0xea,
-        'ó' | 'ö' | 'ü' | '\u{a0}' | '\0'..='\x7f' => letter as u8,
+        'Ó' | 'ó' | 'ö' | 'ü' | '\u{a0}' | '\0'..='\x7f' => letter as u8,
         _ => panic!("add {letter} to this table"),
     }
 }
