@@ -69,11 +69,12 @@ impl PublicKeyExport {
     /// # Errors
     /// [`ExportError`] if the text is too long or malformed.
     pub fn read(source: impl Read) -> Result<Self, ExportError> {
-        let text = encoding::read(source, Self::MAX_BYTES).map_err(|error| match error.kind() {
-            io::ErrorKind::FileTooLarge => ExportError::TooLong,
-            io::ErrorKind::InvalidData => ExportError::Malformed(error.to_string()),
-            _ => ExportError::Io(error),
-        })?;
+        let text =
+            encoding::read_public(source, Self::MAX_BYTES).map_err(|error| match error.kind() {
+                io::ErrorKind::FileTooLarge => ExportError::TooLong,
+                io::ErrorKind::InvalidData => ExportError::Malformed(error.to_string()),
+                _ => ExportError::Io(error),
+            })?;
         let malformed = |problem: String| ExportError::Malformed(problem);
         let export: Self = serde_json::from_str(&text)
             .or_else(|error| super::first_release::public_key(text.as_bytes()).ok_or(error))

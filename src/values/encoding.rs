@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use encoding_rs::{DecoderResult, UTF_8};
+use encoding_rs::UTF_8;
 use zeroize::Zeroizing;
 
 /// The size limit for a file with a passphrase, a token or another secret.
@@ -10,6 +10,9 @@ pub const MAX_SECRET_BYTES: usize = 64 << 10;
 
 /// The size limit for a file of certificates. A system's whole bundle has about 200 kB.
 pub const MAX_CERTIFICATE_BYTES: usize = 4 << 20;
+
+/// Enough for a private key or a token. Wiping costs time for the whole buffer, and most commands read several.
+const FIRST_BUFFER_BYTES: usize = 256;
 
 /// A file is in an encoding that it does not name, so any reading of it would be a guess.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -30,14 +33,11 @@ impl From<NotText> for io::Error {
 /// # Errors
 /// If a byte is not valid in that encoding, or is zero, as in UTF-16 without a mark.
 pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
-    let mut decoder = UTF_8.new_decoder();
-    // A buffer that had to grow would leave copies of a secret behind.
-    let room = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
-    let mut text = Zeroizing::new(String::with_capacity(room.unwrap_or(0)));
-    let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
+    let (text, _, has_bad_bytes) = UTF_8.decode(bytes);
+    let text = Zeroizing::new(text.into_owned());
 
-    let valid = text.find('\0').unwrap_or(text.len());
-    if result != DecoderResult::InputEmpty || valid < text.len() {
+    let first_replaced = has_bad_bytes.then(|| text.find('\u{fffd}')).flatten();
+    if let Some(valid) = first_replaced.into_iter().chain(text.find('\0')).min() {
         let line = text[..valid].matches('\n').count() + 1;
         return Err(NotText { line });
     }
@@ -49,9 +49,17 @@ pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
 /// # Errors
 /// [`io::ErrorKind::FileTooLarge`] above the limit, `NotText`, or the error of the source.
 pub fn read(source: impl Read, limit: usize) -> io::Result<Zeroizing<String>> {
-    // Any secret fits, so its buffer never moves.
-    let mut bytes = Zeroizing::new(Vec::with_capacity(limit.min(MAX_SECRET_BYTES) + 1));
+    decode_up_to(&read_wiping(source.take(limit as u64 + 1))?, limit)
+}
+
+/// As [`read`], without the time that it takes to wipe the text from memory.
+pub(crate) fn read_public(source: impl Read, limit: usize) -> io::Result<String> {
+    let mut bytes = Vec::new();
     source.take(limit as u64 + 1).read_to_end(&mut bytes)?;
+    Ok(std::mem::take(&mut *decode_up_to(&bytes, limit)?))
+}
+
+fn decode_up_to(bytes: &[u8], limit: usize) -> io::Result<Zeroizing<String>> {
     if bytes.len() > limit {
         let message = format!(
             "expected at most {} KiB, found more; check that it is the right file",
@@ -59,7 +67,21 @@ pub fn read(source: impl Read, limit: usize) -> io::Result<Zeroizing<String>> {
         );
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
-    Ok(decode(&bytes)?)
+    Ok(decode(bytes)?)
+}
+
+/// As [`Read::read_to_end`], whose buffer would leave copies of a secret behind as it grows.
+fn read_wiping(mut source: impl Read) -> io::Result<Zeroizing<Vec<u8>>> {
+    let mut bytes = Zeroizing::new(Vec::with_capacity(FIRST_BUFFER_BYTES));
+    loop {
+        let room = bytes.capacity() - bytes.len();
+        if source.by_ref().take(room as u64).read_to_end(&mut bytes)? < room {
+            return Ok(bytes);
+        }
+        let mut larger = Zeroizing::new(Vec::with_capacity(2 * bytes.len()));
+        larger.extend_from_slice(&bytes);
+        bytes = larger;
+    }
 }
 
 #[cfg(test)]
@@ -82,6 +104,14 @@ mod tests {
             let text = decode(bytes);
             let found = text.as_ref().map(|text| text.as_str());
             assert_eq!(found.map_err(|error| error.line), expected, "{bytes:?}");
+        }
+    }
+
+    #[test]
+    fn a_file_is_read_whole_across_the_growth_of_its_buffer() {
+        for length in [0, FIRST_BUFFER_BYTES, FIRST_BUFFER_BYTES + 1, 100_000] {
+            let text = String::from_iter(('a'..='z').cycle().take(length));
+            assert_eq!(*read(text.as_bytes(), 100_000).unwrap(), text);
         }
     }
 
