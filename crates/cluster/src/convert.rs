@@ -25,7 +25,7 @@ use althing_hosting::{Node, NodeError};
 
 /// Arguments of `setup`.
 #[derive(Debug, Args)]
-pub struct SetupArgs {
+pub(crate) struct SetupArgs {
     /// The IP address and port on which this node listens for the others.
     #[arg(long, value_name = "ADDRESS:PORT")]
     listen: String,
@@ -42,7 +42,7 @@ pub struct SetupArgs {
 
 /// The report of a directory that has been converted to a cluster node.
 #[derive(Debug, Serialize)]
-pub struct ConvertedNode {
+pub(crate) struct ConvertedNode {
     directory: PathBuf,
     node: NodeId,
     /// The names of the validators.
@@ -51,7 +51,11 @@ pub struct ConvertedNode {
 }
 
 /// Makes `dir` a node's directory, or changes its addresses if it is one.
-pub fn convert(dir: &Path, keys: &Path, args: SetupArgs) -> Result<ConvertedNode, ClusterError> {
+pub(crate) fn convert(
+    dir: &Path,
+    keys: &Path,
+    args: SetupArgs,
+) -> Result<ConvertedNode, ClusterError> {
     listen_address(&args.listen)?;
     args.peers
         .iter()

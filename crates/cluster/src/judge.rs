@@ -7,7 +7,7 @@ use althing::ledger::{Decisions, LedgerWriter};
 use althing::storage::EntryStore;
 
 /// Validates a value at `height`, and returns the events that it leads to.
-pub fn judge<L: EntryStore>(
+pub(crate) fn judge<L: EntryStore>(
     writer: &LedgerWriter<L>,
     height: u64,
     value: &ClusterValue,

@@ -8,7 +8,7 @@ use althing::internal::log_writer::{self, Drain};
 
 /// The options of the log.
 #[derive(Debug, Args)]
-pub struct LoggingArgs {
+pub(crate) struct LoggingArgs {
     /// The log level: off, error, warn, info, debug or trace. RUST_LOG overrides it.
     #[arg(
         long,
@@ -37,7 +37,7 @@ enum LogFormat {
 
 impl LoggingArgs {
     /// Starts the log. Keep the result until the last line.
-    pub fn start(&self) -> Drain {
+    pub(crate) fn start(&self) -> Drain {
         let (writer, drain) = log_writer::start(16_384, |lines| {
             tracing::warn!(lines, "log lines were dropped because nobody read them");
         });

@@ -30,7 +30,7 @@ const REBROADCAST_INTERVAL: Duration = Duration::from_secs(2);
 
 /// A command in the mempool.
 #[derive(Debug)]
-pub struct PendingCommand {
+pub(crate) struct PendingCommand {
     /// The command.
     pub command: Command,
     /// Its JSON.
@@ -46,23 +46,23 @@ pub struct PendingCommand {
 
 /// The pending commands, by their hash, in order of arrival.
 #[derive(Debug, Default)]
-pub struct Mempool(IndexMap<Digest, PendingCommand>);
+pub(crate) struct Mempool(IndexMap<Digest, PendingCommand>);
 
 /// The JSON of a command, as it travels between nodes.
-pub fn line_of(command: &Command) -> String {
+pub(crate) fn line_of(command: &Command) -> String {
     // Only `RecordState` can't be serialized.
     serde_json::to_string(command).unwrap_or_else(|_| RECORD_STATE.to_owned())
 }
 
 /// A command's key in the mempool: the hash of its JSON.
-pub fn name_of(command: &Command) -> Digest {
+pub(crate) fn name_of(command: &Command) -> Digest {
     Digest::of(line_of(command).as_bytes())
 }
 
 impl Mempool {
     /// Adds a valid command from a client or from this node itself. Returns the line to broadcast if the command is
     /// new.
-    pub fn add_own(
+    pub(crate) fn add_own(
         &mut self,
         command: Command,
         client: Option<oneshot::Sender<CommandOutcome>>,
@@ -99,7 +99,7 @@ impl Mempool {
     }
 
     /// Adds a command from another node, unless it is malformed or known, or the mempool is full.
-    pub fn add_foreign(
+    pub(crate) fn add_foreign(
         &mut self,
         line: String,
         is_ready: impl FnOnce(&Command) -> bool,
@@ -133,17 +133,17 @@ impl Mempool {
     }
 
     /// The commands that are valid in the current state.
-    pub fn ready(&self) -> impl Iterator<Item = &PendingCommand> {
+    pub(crate) fn ready(&self) -> impl Iterator<Item = &PendingCommand> {
         self.0.values().filter(|waiting| waiting.is_ready)
     }
 
     /// The number of pending commands.
-    pub fn count(&self) -> usize {
+    pub(crate) fn count(&self) -> usize {
         self.0.len()
     }
 
     /// Removes a command, and sends its outcome to the clients that wait for it.
-    pub fn settle(&mut self, name: &Digest, outcome: &CommandOutcome) {
+    pub(crate) fn settle(&mut self, name: &Digest, outcome: &CommandOutcome) {
         let settled = self.0.shift_remove(name);
         for client in settled.into_iter().flat_map(|settled| settled.clients) {
             // Sending fails only if the client has disconnected.
@@ -153,7 +153,11 @@ impl Mempool {
 
     /// Rechecks every command. `judge` returns `None` for a command that can be proposed, and otherwise its outcome. A
     /// refused command from another node is kept for a while, because a command that it depends on may still arrive.
-    pub fn review(&mut self, now: Instant, judge: impl Fn(&Command) -> Option<CommandOutcome>) {
+    pub(crate) fn review(
+        &mut self,
+        now: Instant,
+        judge: impl Fn(&Command) -> Option<CommandOutcome>,
+    ) {
         let mut settled = Vec::new();
         for (name, waiting) in &mut self.0 {
             let outcome = judge(&waiting.command);
@@ -174,7 +178,7 @@ impl Mempool {
     }
 
     /// Returns this node's own commands that are due for a rebroadcast, and restarts their timers.
-    pub fn due_again(&mut self, now: Instant) -> Vec<String> {
+    pub(crate) fn due_again(&mut self, now: Instant) -> Vec<String> {
         let is_due = |waiting: &&mut PendingCommand| {
             waiting.is_own && now.duration_since(waiting.sent) >= REBROADCAST_INTERVAL
         };

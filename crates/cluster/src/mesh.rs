@@ -31,7 +31,7 @@ const QUEUE: usize = 256;
 
 /// The application's end of the mesh.
 #[derive(Debug)]
-pub struct MeshLink {
+pub(crate) struct MeshLink {
     incoming: SyncSender<Option<String>>,
     /// The messages to broadcast.
     pub outgoing: mpsc::Receiver<String>,
@@ -40,7 +40,7 @@ pub struct MeshLink {
 
 impl MeshLink {
     /// Starts the threads, which end after the link is dropped.
-    pub fn start(
+    pub(crate) fn start(
         node: Arc<Node>,
         member: NodeId,
         find_key: FindVotingKey,
@@ -78,12 +78,12 @@ impl MeshLink {
     }
 
     /// Passes a message to the mesh thread. `None` only wakes it, because the ledger has changed.
-    pub fn deliver(&self, message: Option<String>) {
+    pub(crate) fn deliver(&self, message: Option<String>) {
         let _ = self.incoming.try_send(message);
     }
 
     /// The voting keys that were heard from within `period`.
-    pub fn heard_within(&self, period: Duration) -> BTreeSet<Digest> {
+    pub(crate) fn heard_within(&self, period: Duration) -> BTreeSet<Digest> {
         let heard = self.heard.borrow();
         let recent = heard.iter().filter(|(_, at)| at.elapsed() < period);
         recent.map(|(key, _)| *key).collect()

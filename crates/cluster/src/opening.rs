@@ -25,7 +25,7 @@ const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Opens the ledger of one node, and keeps its snapshot.
 #[derive(Debug)]
-pub struct LedgerOpener {
+pub(crate) struct LedgerOpener {
     dir: PathBuf,
     heads: Option<PinnedHeads>,
     loader: ViewLoader,
@@ -34,7 +34,7 @@ pub struct LedgerOpener {
 impl LedgerOpener {
     /// Without a state directory, every signature is verified. The node's own directory is no place for a record of
     /// verified entries, because anyone who could forge the ledger could forge that record too.
-    pub fn new(dir: &Path, state: Option<&Path>, verifier: SharedVerifier) -> Self {
+    pub(crate) fn new(dir: &Path, state: Option<&Path>, verifier: SharedVerifier) -> Self {
         let heads = state.map(PinnedHeads::new);
         let mut loader = ViewLoader::new(dir, verifier);
         loader.set_snapshot_dir(heads.as_ref().map(|heads| heads.snapshot_dir(dir)));
@@ -46,7 +46,7 @@ impl LedgerOpener {
     }
 
     /// Verifies the ledger, recovers it from a crash, and takes its write lock.
-    pub fn open(&self) -> Result<LedgerWriter<FileStore>, ClusterError> {
+    pub(crate) fn open(&self) -> Result<LedgerWriter<FileStore>, ClusterError> {
         let view = self.load()?;
         let files = LedgerFiles::of_dir(&self.dir);
         let verifier = self.loader.verifier();
@@ -55,7 +55,7 @@ impl LedgerOpener {
     }
 
     /// As [`open`](Self::open), for a ledger that has no snapshot or pinned head.
-    pub fn open_other(&self, dir: &Path) -> Result<LedgerWriter<FileStore>, ClusterError> {
+    pub(crate) fn open_other(&self, dir: &Path) -> Result<LedgerWriter<FileStore>, ClusterError> {
         Self::new(dir, None, self.loader.verifier()).open()
     }
 
@@ -86,7 +86,7 @@ impl LedgerOpener {
 
     /// Starts a thread that advances the snapshot until `node` is dropped, so that the next start does not verify again
     /// what is decided from now on.
-    pub fn keep_snapshot(&self, node: &Arc<Node>) -> Result<(), ClusterError> {
+    pub(crate) fn keep_snapshot(&self, node: &Arc<Node>) -> Result<(), ClusterError> {
         if self.heads.is_none() {
             return Ok(());
         }

@@ -30,7 +30,7 @@ use althing::values::time::Timestamp;
 use althing::{Command, Head, State};
 
 /// The name of the file with the lines that the cluster begins with.
-pub const GENESIS_FILE: &str = "genesis.jsonl";
+pub(crate) const GENESIS_FILE: &str = "genesis.jsonl";
 
 /// The first segment of a ledger.
 const FIRST_SEGMENT: &str = "00000000000000000001.jsonl";
@@ -43,7 +43,7 @@ const HEADER_BYTES: usize = 1024;
 
 /// A node of a cluster.
 #[derive(Debug)]
-pub struct ClusterReplica {
+pub(crate) struct ClusterReplica {
     writer: LedgerWriter<FileStore>,
     /// The directory's ledger, while it has entries whose decisions this node lacks. `writer` is then a scratch ledger.
     ahead: Option<LedgerWriter<FileStore>>,
@@ -68,7 +68,7 @@ impl ClusterReplica {
     ///
     /// A converted replica's ledger can be ahead of its decisions. The node then fetches them into a scratch ledger, and
     /// leaves the directory's ledger in use as it is.
-    pub fn open(dir: &Path, opener: &LedgerOpener) -> Result<Self, ClusterError> {
+    pub(crate) fn open(dir: &Path, opener: &LedgerOpener) -> Result<Self, ClusterError> {
         begin_ledger(dir)?;
         let mut writer = opener.open()?;
         let mut files = LedgerFiles::of_dir(dir);
@@ -113,37 +113,37 @@ impl ClusterReplica {
     }
 
     /// The height that is decided next.
-    pub fn next_height(&self) -> Height {
+    pub(crate) fn next_height(&self) -> Height {
         Height(self.decisions.height() + 1)
     }
 
     /// The validators of the next height.
-    pub fn deciders(&self) -> ValidatorSet {
+    pub(crate) fn deciders(&self) -> ValidatorSet {
         ValidatorSet::under(self.state(), self.running.uses_role)
     }
 
     /// The state after the last decided height.
-    pub fn state(&self) -> &State {
+    pub(crate) fn state(&self) -> &State {
         self.writer.state()
     }
 
     /// The directory's ledger, which is never the scratch ledger.
-    pub fn view(&self) -> LedgerView {
+    pub(crate) fn view(&self) -> LedgerView {
         LedgerView::of(self.ahead.as_ref().unwrap_or(&self.writer))
     }
 
     /// While this node works on a scratch ledger: the number of entries that the scratch ledger has to reach.
-    pub fn entries_to_reach(&self) -> Option<u64> {
+    pub(crate) fn entries_to_reach(&self) -> Option<u64> {
         Some(self.ahead.as_ref()?.head().seq)
     }
 
     /// The last entry.
-    pub fn head(&self) -> Head {
+    pub(crate) fn head(&self) -> Head {
         *self.writer.head()
     }
 
     /// Checks that a value may be decided next, including the checks against this node's clock and the running nodes.
-    pub fn judge(
+    pub(crate) fn judge(
         &mut self,
         value: &ClusterValue,
         now: Timestamp,
@@ -197,7 +197,7 @@ impl ClusterReplica {
     }
 
     /// Checks that a value that other nodes have decided can be applied next. They have already checked its timestamp.
-    pub fn judge_decided(&mut self, value: &ClusterValue) -> Result<(), ClusterError> {
+    pub(crate) fn judge_decided(&mut self, value: &ClusterValue) -> Result<(), ClusterError> {
         let id = value.id();
         if self.judged.as_ref().is_none_or(|(judged, _)| *judged != id) {
             let decisions = judge(&self.writer, self.next_height().0, value)?;
@@ -211,7 +211,12 @@ impl ClusterReplica {
     }
 
     /// Returns whether a proposed value is valid, and adds entries or upgrades the protocol.
-    pub fn is_worthwhile(&mut self, value: &ClusterValue, now: Timestamp, round: u32) -> bool {
+    pub(crate) fn is_worthwhile(
+        &mut self,
+        value: &ClusterValue,
+        now: Timestamp,
+        round: u32,
+    ) -> bool {
         let is_good = self.judge(value, now, round).is_ok();
         let judged = self.judged.as_ref().filter(|_| is_good);
         let upgrades = value.is_second() && self.awaits_upgrade();
@@ -219,17 +224,17 @@ impl ClusterReplica {
     }
 
     /// Returns whether there is something to decide without a command: a vote is over, or the protocol has to change.
-    pub fn is_due(&self, now: Timestamp) -> bool {
+    pub(crate) fn is_due(&self, now: Timestamp) -> bool {
         due(self.state(), now).is_some() || self.awaits_upgrade()
     }
 
     /// Predicts the outcome of a command: refused or unchanged, or `None` if it would add entries.
-    pub fn foresee(&self, command: &Command, now: Timestamp) -> Option<CommandOutcome> {
+    pub(crate) fn foresee(&self, command: &Command, now: Timestamp) -> Option<CommandOutcome> {
         self.foresee_with(&self.running.keys, command, now)
     }
 
     /// As [`foresee`](Self::foresee), if only the nodes with these keys run.
-    pub fn foresee_with(
+    pub(crate) fn foresee_with(
         &self,
         keys: &BTreeSet<Digest>,
         command: &Command,
@@ -273,7 +278,11 @@ impl ClusterReplica {
 
     /// Builds a value for the next height from the pending commands. It may have no commands, for example if only a
     /// deadline has passed.
-    pub fn build(&self, waiting: &Mempool, now: Timestamp) -> Result<ClusterValue, ClusterError> {
+    pub(crate) fn build(
+        &self,
+        waiting: &Mempool,
+        now: Timestamp,
+    ) -> Result<ClusterValue, ClusterError> {
         let mut room = MAX_VALUE_BYTES - HEADER_BYTES;
         let mut offered = Vec::new();
         for waiting in waiting.ready().take(MAX_COMMANDS) {
@@ -322,7 +331,7 @@ impl ClusterReplica {
 
     /// Stores a decision, appends its entries to the ledger, and returns each command's hash and outcome. Everything is
     /// on disk when this returns.
-    pub fn decide(
+    pub(crate) fn decide(
         &mut self,
         certificate: DecisionCertificate,
     ) -> Result<Vec<(Digest, CommandOutcome)>, ClusterError> {

@@ -24,7 +24,7 @@ use althing::{Founder, Founding, Genesis, Host, Policy, Statement, Timestamp, We
 
 /// A node that can be started.
 #[derive(Debug, Serialize)]
-pub struct PreparedNode {
+pub(crate) struct PreparedNode {
     /// Its directory.
     pub directory: PathBuf,
     /// The member's id.
@@ -40,7 +40,7 @@ struct NewNode {
 
 /// Creates a cluster in `dir/node1`, `dir/node2` and so on. Each node has weight 1 and its own port, counting from
 /// `port`. After an error, the directories that were already created remain.
-pub fn init(dir: &Path, nodes: u16, port: u16) -> Result<Vec<PreparedNode>, ClusterError> {
+pub(crate) fn init(dir: &Path, nodes: u16, port: u16) -> Result<Vec<PreparedNode>, ClusterError> {
     let is_possible = (1..=Genesis::MAX_FOUNDERS).contains(&usize::from(nodes));
     if !is_possible || port == 0 || port.checked_add(nodes - 1).is_none() {
         let expected = "expected 1 to 64 nodes, and as many ports from the first on";
@@ -77,7 +77,7 @@ pub fn init(dir: &Path, nodes: u16, port: u16) -> Result<Vec<PreparedNode>, Clus
 
 /// Prepares a directory for a node that is to join the cluster of the node in `like`: it follows the ledger at once,
 /// and takes part once a vote has admitted its key.
-pub fn join(dir: &Path, like: &Path, listen: &str) -> Result<PreparedNode, ClusterError> {
+pub(crate) fn join(dir: &Path, like: &Path, listen: &str) -> Result<PreparedNode, ClusterError> {
     let known = ClusterConfig::read(like)?;
     let lines = genesis(like)?;
     let key = make_node(dir)?;

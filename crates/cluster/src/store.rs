@@ -30,7 +30,7 @@ use althing::values::digest::Digest;
 /// The decision of one height.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct HeightDecision {
+pub(crate) struct HeightDecision {
     /// The signatures for it.
     pub certificate: DecisionCertificate,
     /// The hash of the last entry after the decision is applied.
@@ -43,7 +43,7 @@ pub struct HeightDecision {
 
 impl HeightDecision {
     /// The ledger's head after the decision is applied.
-    pub const fn last(&self) -> Head {
+    pub(crate) const fn last(&self) -> Head {
         Head {
             seq: self.seq,
             hash: self.head,
@@ -53,7 +53,7 @@ impl HeightDecision {
 
 /// The decisions of all heights so far.
 #[derive(Debug)]
-pub struct DecisionStore {
+pub(crate) struct DecisionStore {
     path: PathBuf,
     file: File,
     /// The height before the first.
@@ -64,7 +64,7 @@ pub struct DecisionStore {
 
 impl DecisionStore {
     /// Opens a node's decisions, and truncates a last line that a crash left incomplete.
-    pub fn open(dir: &Path) -> Result<Self, ClusterError> {
+    pub(crate) fn open(dir: &Path) -> Result<Self, ClusterError> {
         let mut options = OpenOptions::new();
         let decisions = Self::open_with(dir, options.read(true).append(true).create(true))?;
         (decisions.file.set_len(decisions.end()))
@@ -76,7 +76,7 @@ impl DecisionStore {
     }
 
     /// Opens a node's decisions read-only. An incomplete last line is ignored.
-    pub fn read(dir: &Path) -> Result<Self, ClusterError> {
+    pub(crate) fn read(dir: &Path) -> Result<Self, ClusterError> {
         Self::open_with(dir, OpenOptions::new().read(true))
     }
 
@@ -94,12 +94,12 @@ impl DecisionStore {
     }
 
     /// The last decided height, or the one before the first.
-    pub fn height(&self) -> u64 {
+    pub(crate) fn height(&self) -> u64 {
         self.base + self.ends.len() as u64
     }
 
     /// The first height.
-    pub const fn first(&self) -> u64 {
+    pub(crate) const fn first(&self) -> u64 {
         self.base + 1
     }
 
@@ -108,7 +108,7 @@ impl DecisionStore {
     }
 
     /// The decision of a height.
-    pub fn get(&self, height: u64) -> Result<Option<HeightDecision>, ClusterError> {
+    pub(crate) fn get(&self, height: u64) -> Result<Option<HeightDecision>, ClusterError> {
         let index = usize::try_from(height.saturating_sub(self.base)).unwrap_or(usize::MAX);
         let (Some(before), true) = (index.checked_sub(1), index <= self.ends.len()) else {
             return Ok(None);
@@ -126,7 +126,7 @@ impl DecisionStore {
     }
 
     /// The stored decisions in a range of heights.
-    pub fn range(
+    pub(crate) fn range(
         &self,
         heights: RangeInclusive<u64>,
     ) -> impl Iterator<Item = Result<HeightDecision, ClusterError>> {
@@ -134,7 +134,7 @@ impl DecisionStore {
     }
 
     /// Appends the decision of the next height. It is on disk when this returns.
-    pub fn append(&mut self, decision: &HeightDecision) -> Result<(), ClusterError> {
+    pub(crate) fn append(&mut self, decision: &HeightDecision) -> Result<(), ClusterError> {
         let end = self.end();
         let write = || {
             let mut line = serde_json::to_vec(decision)?;
@@ -198,14 +198,14 @@ pub(super) fn put(dir: &Path, name: &str, bytes: &[u8]) -> Result<(), ClusterErr
 
 /// The values of the next height that a node has made or received.
 #[derive(Debug)]
-pub struct UndecidedValues {
+pub(crate) struct UndecidedValues {
     dir: PathBuf,
     values: BTreeMap<ValueId, ClusterValue>,
 }
 
 impl UndecidedValues {
     /// Loads a node's undecided values for `height`, and removes every other file in their directory.
-    pub fn open(dir: &Path, height: u64) -> Result<Self, ClusterError> {
+    pub(crate) fn open(dir: &Path, height: u64) -> Result<Self, ClusterError> {
         let dir = dir.join("undecided");
         fs::create_dir_all(&dir).map_err(ClusterError::file(&dir))?;
         let mut values = BTreeMap::new();
@@ -223,12 +223,12 @@ impl UndecidedValues {
     }
 
     /// The value with this id.
-    pub fn get(&self, id: &ValueId) -> Option<&ClusterValue> {
+    pub(crate) fn get(&self, id: &ValueId) -> Option<&ClusterValue> {
         self.values.get(id)
     }
 
     /// Keeps a value. It is on disk when this returns.
-    pub fn keep(&mut self, value: ClusterValue) -> Result<(), ClusterError> {
+    pub(crate) fn keep(&mut self, value: ClusterValue) -> Result<(), ClusterError> {
         let id = value.id();
         if !self.values.contains_key(&id) {
             put(&self.dir, &id.to_string(), value.text.get().as_bytes())?;
@@ -238,7 +238,7 @@ impl UndecidedValues {
     }
 
     /// Removes all values, once their height is decided.
-    pub fn clear(&mut self) {
+    pub(crate) fn clear(&mut self) {
         for id in std::mem::take(&mut self.values).into_keys() {
             // If this fails, the next start removes the file.
             let _ = fs::remove_file(self.dir.join(id.to_string()));

@@ -68,7 +68,7 @@ pub(super) fn engine_stopped() -> ClusterError {
 
 /// The application of one node.
 #[derive(Debug)]
-pub struct ClusterApplication {
+pub(crate) struct ClusterApplication {
     replica: ClusterReplica,
     me: ValidatorAddress,
     signer: Option<SharedSigner>,
@@ -144,7 +144,7 @@ impl ClusterApplication {
     }
 
     /// Runs until the engine stops, which is an error. Returns `Ok` if the node was only observing and has caught up.
-    pub async fn run(
+    pub(crate) async fn run(
         &mut self,
         mut channels: Channels<AlthingContext>,
         mut requests: mpsc::Receiver<ApplicationRequest>,

@@ -37,7 +37,7 @@ const MAX_REPORTING: usize = 512;
 
 /// The codec for all messages.
 #[derive(Debug, Clone)]
-pub struct WireCodec {
+pub(super) struct WireCodec {
     /// The highest height that any peer claims to have decided.
     highest: watch::Sender<u64>,
     /// The peers that have reported their height.
@@ -55,12 +55,12 @@ impl Default for WireCodec {
 
 impl WireCodec {
     /// The highest height that any peer claims to have decided. The claim is not verified.
-    pub fn highest(&self) -> watch::Receiver<u64> {
+    pub(super) fn highest(&self) -> watch::Receiver<u64> {
         self.highest.subscribe()
     }
 
     /// The peers whose claims [`highest`](Self::highest) includes.
-    pub fn reporting(&self) -> watch::Receiver<BTreeSet<PeerId>> {
+    pub(super) fn reporting(&self) -> watch::Receiver<BTreeSet<PeerId>> {
         self.reporting.subscribe()
     }
 }

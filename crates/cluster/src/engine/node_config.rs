@@ -13,7 +13,7 @@ use crate::error::ClusterError;
 
 /// The engine's configuration.
 #[derive(Debug, Clone)]
-pub struct EngineConfig {
+pub(super) struct EngineConfig {
     moniker: String,
     consensus: ConsensusConfig,
     value_sync: ValueSyncConfig,
@@ -49,7 +49,7 @@ pub(crate) fn multiaddr(address: &str) -> Result<Multiaddr, ClusterError> {
 
 impl EngineConfig {
     /// The engine's configuration for a node.
-    pub fn new(config: &ClusterConfig) -> Result<Self, ClusterError> {
+    pub(super) fn new(config: &ClusterConfig) -> Result<Self, ClusterError> {
         let peers: Result<Vec<Multiaddr>, ClusterError> =
             config.peers.iter().map(|peer| multiaddr(peer)).collect();
         let p2p = P2pConfig {

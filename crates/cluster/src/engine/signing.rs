@@ -23,7 +23,7 @@ use althing::values::key::{PublicKey, Signature, SignatureVerifier as _};
 
 /// Checks consensus messages of one ledger.
 #[derive(Debug, Clone, Copy)]
-pub struct ConsensusVerifier(pub LedgerId);
+pub(super) struct ConsensusVerifier(pub LedgerId);
 
 /// Returns whether `key` made this signature on a vote or proposal.
 pub fn is_signed(choice: &PlacedChoice, signature: &Signature, key: &PublicKey) -> bool {
