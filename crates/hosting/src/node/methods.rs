@@ -346,7 +346,8 @@ impl Node {
     /// supplies the name, because a forged log could call itself anything.
     ///
     /// This proves nothing about the records that the result's `completeness` counts as `not_anchored`, `pruned` or
-    /// `lost`. An auditor without keys gives [`RecordLog::audit`] the owner and the name instead.
+    /// `lost`. An auditor without keys gives [`RecordLog::audit`](althing::records::RecordLog::audit) the owner and
+    /// the name instead.
     ///
     /// # Errors
     /// [`NodeError::Records`] if the records were changed, `records.not-anchored` unless one of those anchors matches,

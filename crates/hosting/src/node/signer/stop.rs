@@ -11,7 +11,7 @@ use althing::plan::{Intent, Plan};
 use althing::values::label::Prose;
 use althing::{ProposalId, SubjectName};
 
-/// What a member asks [`Node::stop`] for.
+/// What a member asks [`Node::stop`](crate::Node::stop) for.
 #[derive(Debug, Clone)]
 pub struct StopRequest {
     subject: SubjectName,
