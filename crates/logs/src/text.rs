@@ -90,13 +90,15 @@ impl Text {
     /// nothing else would notice, and an erasure would then miss the garbled names.
     pub(crate) fn check_named_encoding(&self) -> Result {
         let encoding = self.letters.decoder.encoding();
-        let is_utf8 = (self.letters.as_utf8.as_ref()).is_some_and(Utf8Check::has_passed);
-        if encoding == UTF_8 || !is_utf8 {
+        let letter = (self.letters.as_utf8.as_ref()).and_then(Utf8Check::first_letter);
+        let Some(letter) = letter.filter(|_| encoding != UTF_8).map(String::from) else {
             return Ok(());
-        }
+        };
+        // Two capitals of a code page can be valid UTF-8 by chance, so the user has to choose.
+        let (named, _) = encoding.decode_without_bom_handling(letter.as_bytes());
         let message = format!(
-            "the log is valid UTF-8, so {0} would garble its letters; name the encoding utf-8 instead. If it really \
-             is {0}, --lenient reads it so",
+            "the log is valid UTF-8, with {letter:?} where {} has {named:?}. If {letter:?} is right, name the \
+             encoding utf-8; if {named:?} is, pass --lenient (lenient=true over HTTP)",
             encoding.name()
         );
         Err(LogError::new(codes::RECORD_ENCODING, message))
@@ -168,24 +170,27 @@ struct Letters {
 struct Utf8Check {
     /// The start of a character that the next chunk has to complete.
     rest: Vec<u8>,
-    has_non_ascii: bool,
+    first_non_ascii: Option<char>,
 }
 
 impl Utf8Check {
     fn then(mut self, input: &[u8]) -> Option<Self> {
-        self.has_non_ascii |= !input.is_ascii();
         self.rest.extend_from_slice(input);
         let valid = match str::from_utf8(&self.rest) {
             Ok(text) => text.len(),
             Err(cut) if cut.error_len().is_none() => cut.valid_up_to(),
             Err(_) => return None,
         };
+        let text = str::from_utf8(&self.rest[..valid]).ok()?;
+        let find = || text.chars().find(|letter| !letter.is_ascii());
+        self.first_non_ascii = self.first_non_ascii.or_else(find);
         self.rest.drain(..valid);
         Some(self)
     }
 
-    const fn has_passed(&self) -> bool {
-        self.has_non_ascii && self.rest.is_empty()
+    /// The first character beyond ASCII, if the input ends with a whole character.
+    fn first_letter(&self) -> Option<char> {
+        self.first_non_ascii.filter(|_| self.rest.is_empty())
     }
 }
 

@@ -189,7 +189,9 @@ fn utf_8_is_refused_under_the_name_of_a_code_page() {
         let log = Saved::Windows1250.bytes(text);
         assert_eq!(enter(&place, &server, File, &log, named), None);
     }
-    place.file("log", Saved::Windows1250.bytes(by_chance));
+    let log = Saved::Windows1250.bytes(by_chance);
+    let refusal = enter(&place, &server, File, &log, named).unwrap();
+    assert!(refusal.contains('ӣ') && refusal.contains("ÓŁ"), "{refusal}");
     place.ok(&format!(
         "{RECORD} --again --encoding windows-1250 --lenient log"
     ));
