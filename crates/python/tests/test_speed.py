@@ -89,7 +89,7 @@ def test_no_element_of_an_image_or_cell_of_a_plain_frame_is_visited(monkeypatch)
 @pytest.mark.parametrize("option", ["input_as", "record_as"])
 @pytest.mark.parametrize(("converting", "calling", "warnings"), [(0.3, 0.01, 1), (0.3, 0.1, 0), (0.01, 0, 0)])
 def test_a_conversion_far_slower_than_the_call_is_reported_once(
-    ledger, monkeypatch, caplog, option, converting, calling, warnings
+    undisturbed, monkeypatch, caplog, option, converting, calling, warnings
 ):
     clock = [time.monotonic()]
 
