@@ -2,7 +2,7 @@
 
 use std::io::{self, Read};
 
-use encoding_rs::UTF_8;
+use encoding_rs::{DecoderResult, UTF_8};
 use zeroize::Zeroizing;
 
 /// The size limit for a file with a passphrase, a token or another secret.
@@ -33,11 +33,14 @@ impl From<NotText> for io::Error {
 /// # Errors
 /// If a byte is not valid in that encoding, or is zero, as in UTF-16 without a mark.
 pub fn decode(bytes: &[u8]) -> Result<Zeroizing<String>, NotText> {
-    let (text, _, has_bad_bytes) = UTF_8.decode(bytes);
-    let text = Zeroizing::new(text.into_owned());
+    let mut decoder = UTF_8.new_decoder();
+    // A buffer that grows would leave copies of a secret behind.
+    let room = decoder.max_utf8_buffer_length_without_replacement(bytes.len());
+    let mut text = Zeroizing::new(String::with_capacity(room.unwrap_or_default()));
+    let (result, _) = decoder.decode_to_string_without_replacement(bytes, &mut text, true);
 
-    let first_replaced = has_bad_bytes.then(|| text.find('\u{fffd}')).flatten();
-    if let Some(valid) = first_replaced.into_iter().chain(text.find('\0')).min() {
+    let bad_byte = (result != DecoderResult::InputEmpty).then_some(text.len());
+    if let Some(valid) = text.find('\0').or(bad_byte) {
         let line = text[..valid].matches('\n').count() + 1;
         return Err(NotText { line });
     }
@@ -90,13 +93,14 @@ mod tests {
 
     #[test]
     fn only_utf_8_and_marked_utf_16_are_text() {
-        let cases: [(&[u8], Result<&str, usize>); 8] = [
+        let cases: [(&[u8], Result<&str, usize>); 9] = [
             (b"", Ok("")),
             (b"a\n\xc5\xbb", Ok("a\nŻ")),
             (b"\xef\xbb\xbfa\n\xc5\xbb", Ok("a\nŻ")),
             (b"\xff\xfea\0\n\0\x7b\x01", Ok("a\nŻ")),
             (b"\xfe\xff\0a\0\n\x01\x7b", Ok("a\nŻ")),
             (b"a\n\xaf", Err(2)),
+            (b"\xef\xbf\xbd\n\xaf", Err(2)),
             (b"a\0\n\0", Err(1)),
             (b"\xff\xfea\0\n\0b", Err(2)),
         ];
