@@ -98,7 +98,7 @@ impl Text {
         let (named, _) = encoding.decode_without_bom_handling(letter.as_bytes());
         let message = format!(
             "the log is valid UTF-8, with {letter:?} where {} has {named:?}. If {letter:?} is right, name the \
-             encoding utf-8; if {named:?} is, pass --lenient (lenient=true over HTTP)",
+             encoding utf-8; if {named:?} is, pass --lenient",
             encoding.name()
         );
         Err(LogError::new(codes::RECORD_ENCODING, message))
@@ -176,15 +176,14 @@ struct Utf8Check {
 impl Utf8Check {
     fn then(mut self, input: &[u8]) -> Option<Self> {
         self.rest.extend_from_slice(input);
-        let valid = match str::from_utf8(&self.rest) {
-            Ok(text) => text.len(),
-            Err(cut) if cut.error_len().is_none() => cut.valid_up_to(),
+        let text = match str::from_utf8(&self.rest) {
+            Ok(text) => text,
+            Err(cut) if cut.error_len().is_none() => self.rest.utf8_chunks().next()?.valid(),
             Err(_) => return None,
         };
-        let text = str::from_utf8(&self.rest[..valid]).ok()?;
         let find = || text.chars().find(|letter| !letter.is_ascii());
         self.first_non_ascii = self.first_non_ascii.or_else(find);
-        self.rest.drain(..valid);
+        self.rest.drain(..text.len());
         Some(self)
     }
 

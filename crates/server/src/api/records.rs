@@ -376,7 +376,7 @@ impl From<LogError> for HttpError {
             }
             codes::RECORD_SUBJECT => bad("subject", error),
             codes::RECORD_ENCODING => Self::bad_request(codes::BODY_MALFORMED, error)
-                .hint("name the log's own encoding as a query parameter: encoding=utf-8, windows-1252 in Western Europe, or windows-1250 in Central Europe"),
+                .hint("pass options as query parameters, such as encoding=utf-8, encoding=windows-1252 in Western Europe, encoding=windows-1250 in Central Europe, or lenient=true"),
             _ => Self::bad_request(codes::BODY_MALFORMED, error).hint(
                 "pass options as query parameters, such as time_format=day-first or lenient=true",
             ),
