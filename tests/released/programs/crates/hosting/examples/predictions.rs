@@ -9,6 +9,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use althing::authorization::PinnedHeads;
 use althing::records::{Prediction, PredictionLog, RecordsError, VerifyLogError};
 use althing::{Context, Decision, Digest, Founding, KeyStore, Ledger, Proposal};
 use althing_hosting::{Node, NodeError};
@@ -105,7 +106,10 @@ fn approve_the_model(home: &Path) -> Result<Arc<Node>> {
     let founding = Founding::builder("Clinic").founder(keys.public("ada")?);
     Ledger::found(&dir, &founding.sign([&ada])?)?;
 
-    let node = Node::builder(&dir).keys(keys).open()?;
+    let node = Node::builder(&dir)
+        .keys(keys)
+        .pinned_heads(PinnedHeads::new(home.join("state")))
+        .open()?;
     let grant = Proposal::authorize_model(MODEL)
         .scope("environment", "prod")
         .scope("version", VERSION);
