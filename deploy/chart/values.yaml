@@ -1,7 +1,7 @@
 image:
   # Required: where you pushed the image, such as registry.example/althing.
   repository: ""
-  # The default is the chart's version. To pin a digest, write 0.1.12@sha256:…
+  # The default is the chart's version. To pin a digest, write 0.1.13@sha256:…
   tag: ""
   pullPolicy: IfNotPresent
   pullSecrets: []

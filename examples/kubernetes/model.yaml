@@ -20,7 +20,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       initContainers:
         - name: althing
-          image: registry.example/althing:0.1.12
+          image: registry.example/althing:0.1.13
           command: [/usr/bin/althing, copy-program, /althing-bin/althing]
           volumeMounts:
             - {name: althing-bin, mountPath: /althing-bin}
