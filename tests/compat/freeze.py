@@ -16,10 +16,14 @@ import surface
 import test_anchor_files
 import test_assessment_files
 import test_attention_files
+import test_audit_files
 import test_backup_files
 import test_board_files
+import test_client_files
 import test_completeness_files
 import test_contact_files
+import test_encoding_files
+import test_exchange_files
 import test_folder_files
 import test_history_files
 import test_import_files
@@ -30,12 +34,15 @@ import test_marker_files
 import test_offer_files
 import test_outage_files
 import test_pipeline_files
+import test_privacy_files
 import test_process_files
 import test_receipt_files
 import test_request_files
+import test_revocation_files
 import test_secretary_files
 import test_setup_files
 import test_signer_files
+import test_sponsor_files
 import test_stop_files
 import test_summary_files
 import test_term_files
@@ -67,8 +74,10 @@ SCENARIOS = {
         test_attention_files.stopped_server,
         test_attention_files.unretired_original,
     ],
+    "audits": [test_audit_files.overrun, test_audit_files.interrupted_export, test_audit_files.imported_call],
     "backups": [test_backup_files.archive, test_backup_files.unfinished_restore, test_backup_files.caches],
     "board": [test_board_files.board, test_board_files.notifications],
+    "citations": [test_pipeline_files.citation],
     "clocks": [test_term_files.term],
     "cluster-term": [test_stop_files.cluster_term],
     "completeness": [
@@ -77,6 +86,8 @@ SCENARIOS = {
         test_completeness_files.optional_amount,
     ],
     "contacts": [test_contact_files.contacts],
+    "encodings": [test_encoding_files.followed_logs],
+    "exchanges": [test_exchange_files.last_exchanges, test_exchange_files.outdated_client],
     "history": [test_history_files.tombstones, test_history_files.lifted_block],
     "imports": [test_import_files.imports],
     "in-use": [test_use_files.rejected_imports],
@@ -99,12 +110,15 @@ SCENARIOS = {
         test_outage_files.expired_certificate,
     ],
     "pipelines": [test_pipeline_files.pipeline],
+    "privacy": [test_privacy_files.private_rows],
     "processes": [test_process_files.waiting_wrapper, test_process_files.poller],
     "receipts": [test_receipt_files.changed_group],
     "requests": [test_request_files.requests],
     "retirements": [test_pipeline_files.retirement],
+    "revocations": [test_revocation_files.pending_votes, test_revocation_files.after_a_release],
     "secretary": [test_secretary_files.secretary],
     "signer": [test_signer_files.signer],
+    "sponsors": [test_sponsor_files.sponsor],
     "stops": [test_stop_files.pending, test_stop_files.omission, test_stop_files.leases],
     "summaries": [
         test_summary_files.finished_restore,
@@ -174,6 +188,12 @@ def local(args: argparse.Namespace, work: Path, out: Path) -> None:
 def python(args: argparse.Namespace, work: Path, out: Path) -> None:
     test_setup_files.unfinished_setup(args.althing, args.source, work, work / "saved")
     shutil.copytree(work / "saved", out / "python")
+
+
+def clients(args: argparse.Namespace, work: Path, out: Path) -> None:
+    for scenario in (test_client_files.killed_call, test_client_files.built_in_server):
+        scenario(args.althing, args.source, work, work / "saved")
+    shutil.copytree(work / "saved", out / "clients")
 
 
 def scenarios(args: argparse.Namespace, work: Path, out: Path, part: str) -> None:
@@ -249,7 +269,7 @@ def authorize_in_cluster(node, member, model):
 
 
 if __name__ == "__main__":
-    parts = {part.__name__: part for part in (local, python, postgres, moves, cluster)}
+    parts = {part.__name__: part for part in (local, python, clients, postgres, moves, cluster)}
     parts |= {part: partial(scenarios, part=part) for part in SCENARIOS}
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("commit")

@@ -68,11 +68,6 @@ class Machine:
     def _runner(self):
         return Runner(self.program, self._environment(), self.home)
 
-    def freezing(self, subject):
-        """The command that only freezes a subject. Up to 0.1.11, that is a plain `stop`."""
-        option = " --freeze" if "--freeze" in self._runner().output("stop", "--help") else ""
-        return f"stop {subject}{option} --reason Incident"
-
     def attempt(self, line, stdin=""):
         return self._runner().attempt("--json", *shlex.split(line), stdin=stdin)
 
@@ -93,7 +88,7 @@ class Machine:
         """Runs a script with the Python package of a source tree."""
         env = self._environment() | {"PYTHONPATH": str(source / "crates/python")} | env
         command = [sys.executable, "-Bc", f"import althing_ledger as althing\n{script}"]
-        subprocess.run(command, check=True, env=env, cwd=self.home)
+        subprocess.run(command, check=True, env=env, cwd=self.home, timeout=TIMEOUT_SECONDS)
 
     def typed(self, line):
         return typed(self._runner(), *shlex.split(line))

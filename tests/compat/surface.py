@@ -50,9 +50,8 @@ def commands(program, path=()):
     if not path:
         yield from (f"exit {code}" for code in re.findall(r"^ +(\d+)  ", text.partition("Exit codes:")[2], re.M))
     if path:
-        # Releases up to 0.1.3 repeat the global options at the end. Later ones have examples first, and notes last.
-        own = text.partition("Global options:")[0]
-        text = "".join(re.findall(r"^(?:Commands|Arguments|Options):\n(?:(?: .*)?\n)*", own, re.M))
+        # A command's help has examples first, and notes last.
+        text = "".join(re.findall(r"^(?:Commands|Arguments|Options):\n(?:(?: .*)?\n)*", text, re.M))
     else:
         text = text.partition("Examples:")[0]
     flags = re.split(r"^  (?:(-\w), |    )(--[\w-]+)( <)?", text, flags=re.M)[1:]

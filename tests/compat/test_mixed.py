@@ -40,7 +40,7 @@ def assert_in_step(host, replica):
     assert replica.run("replay")["state_hash"] == host.run("replay")["state_hash"]
 
 
-def test_rows_that_the_release_stored_as_text_are_not_recorded_again_and_fail_an_erasure(tmp_path):
+def test_the_releases_rows_are_not_recorded_again_and_it_verifies_them_after_an_erasure(tmp_path):
     old = tour.found_alone(OLD, tmp_path / "host")
     new = Machine(CURRENT, old.home, clock_at("2025-02-01T03:00:00Z"))
     record = f"record prediction --subject {tour.MODEL}"
@@ -57,8 +57,8 @@ def test_rows_that_the_release_stored_as_text_are_not_recorded_again_and_fail_an
         assert new.run(f"{record} {source}", stdin=log)["recorded"] == 0, source
     (new.home / "log.jsonl").write_text(log + json.dumps({"user": "ana", "prompt": "More"}) + "\n")
     assert new.run(f"{record} log.jsonl")["recorded"] == 1
-    report = new.run("records forget ana", 3)
-    assert (report["unlinked"], report["erased"], report["readable"]) == (2, 1, 1)
+    report = new.run("records forget ana")
+    assert (report["unlinked"], report["erased"], report["readable"]) == (2, 2, 0)
     old.env = new.env
     old.run("records verify")
 
@@ -125,9 +125,9 @@ def test_a_stop_travels_between_versions_without_the_host_and_is_confirmed(progr
                 wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
             wait_until(lambda: cid.run("leases")["leases"], "the lease")
 
-        cid.run(cid.freezing(tour.MODEL), 3)
+        cid.run(tour.freezing(tour.MODEL), 3)
         wait_until(lambda: dan.run("status")["pending_stops"], "cid's proposal")
-        assert dan.run(dan.freezing(tour.MODEL))["stopped"]
+        assert dan.run(tour.freezing(tour.MODEL))["stopped"]
         assert run.wait(TIMEOUT_SECONDS) == 3
         wait_until(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop at bea")
 
@@ -154,13 +154,13 @@ def test_a_poll_carries_a_stop_between_the_versions(programs: tuple[Path, Path],
         with host.serve(port=host_port):
             for machine in (cid, dan):
                 wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
-        dan.run(dan.freezing(tour.MODEL), 3)
+        dan.run(tour.freezing(tour.MODEL), 3)
         wait_until(lambda: cid.run("--offline status")["pending_stops"], "dan's proposal")
         cid_id = next(node["id"] for node in cid.run("--offline members")["nodes"] if node["name"] == "cid")
         wait_until(lambda: proxy.is_polled_by(cid_id), "cid's poll")
 
         proxy.refuses_exchanges = True
-        assert bea.run(bea.freezing(tour.MODEL))["stopped"]
+        assert bea.run(tour.freezing(tour.MODEL))["stopped"]
         wait_until(lambda: local.attempt(f"/v1/check?{tour.QUERY}")[1].get("reason") == "frozen", "the stop at cid")
         assert cid.run(f"--offline {tour.CHECK}", 3)["reason"] == "frozen"
 
@@ -393,31 +393,22 @@ def test_a_revocation_by_a_member_of_the_release_is_offered(group):
     with host.serve("--access tokens") as server:
         replica.run(f"join {server.url}")
         host.run(f"propose revoke-model {tour.MODEL} --title Unsafe --approve --as ada")
-        with replica.typed(replica.freezing(tour.MODEL)) as terminal:
+        with replica.typed(tour.freezing(tour.MODEL)) as terminal:
             terminal.answer("Sign this?", "y")
             terminal.answer("[y/N]", "y")
             assert terminal.exit_code() == 0
         assert host.run(tour.CHECK, 3)["reason"] == "revoked"
 
 
-def test_a_python_client_of_the_release_is_told_how_to_get_a_token(tmp_path):
-    host = Machine(CURRENT, tmp_path / "host")
-    tour.found(host, Machine(CURRENT, tmp_path / "replica"))
-    tour.decide(host, f"authorize-model {tour.MODEL}")
-    call = f'althing.audited("{tour.MODEL}")(lambda: True)()'
-    refused = f"""
-try:
-    {call}
-    exit("it ran without a token")
-except althing.NotAllowed as error:
-    assert "althing token create NAME --scope record" in str(error) and "ALTHING_TOKEN" in str(error), error
-"""
-    with host.background("serve --listen 127.0.0.1:0 --log error") as server:
-        host.env["ALTHING_URL"] = json.loads(server.stdout.readline())["url"]
-        host.python(RELEASED / "source", refused)
-        host.python(ROOT, call)
-        host.python(RELEASED / "source", call, ALTHING_TOKEN=host.run("token create old --scope record")["secret"])
-    assert [record["kind"] for record in host.lines("records find")] == ["prediction"] * 2
+@both_ways
+def test_the_clients_of_a_servers_own_user_find_the_token_of_the_other_version(group):
+    host, other = group
+    source = RELEASED / "source" if other.program == OLD else ROOT
+    with host.serve("--access tokens") as server:
+        client = Machine(other.program, host.home, {"ALTHING_URL": server.url, "ALTHING_LEDGER": "none"})
+        client.run(tour.CHECK)
+        client.python(source, f'althing.audited("{tour.MODEL}")(lambda: True)()')
+    assert [record["kind"] for record in host.lines("records find")] == ["prediction"]
 
 
 @both_ways
@@ -436,14 +427,12 @@ def test_a_member_of_the_release_votes_on_a_proposal_with_citations(group, progr
         assert_in_step(host, replica)
 
 
-@pytest.mark.parametrize("programs", [(OLD, CURRENT)], ids=["old-host"])
-def test_a_server_of_the_release_refuses_a_request_instead_of_dropping_its_citations(group, tmp_path):
+@both_ways
+def test_a_server_keeps_the_citations_in_a_request_of_the_other_version(group, programs, tmp_path):
     host, _ = group
     token = host.run("token create ci --propose cited --member ada")["secret"]
     with host.serve("--access tokens --sign-as ada") as server:
-        job = Machine(CURRENT, tmp_path / "job", {"ALTHING_URL": server.url, "ALTHING_TOKEN": token})
+        job = Machine(programs[1], tmp_path / "job", {"ALTHING_URL": server.url, "ALTHING_TOKEN": token})
         (job.home / "eval.txt").write_text("0.97")
-        line = "propose authorize-model cited --title Cited --remote"
-        assert "citations" in job.run(f"{line} --cite eval.txt", 1)["error"]["message"]
-        assert host.run("proposal list --status open")["proposals"] == []
-        assert job.run(line)["outcome"] == "waiting"
+        vote = job.run("propose authorize-model cited --title Cited --cite eval.txt --remote")["proposal_id"]
+    assert host.run(f"proposal show {vote}")["parameters"]["citations"][0]["name"] == "eval.txt"

@@ -1,11 +1,15 @@
 """A pipeline's token and its request, as a release stored them, still have their effect."""
 
+import hashlib
 from pathlib import Path
 
 import tour
 from machine import WRITTEN, Machine, Server, clock_at, fixtures_named, save
+from test_anchor_files import found_without_grants
 
 OPTIONS = "--sign-as ada --access tokens"
+EVALUATION = b"0.97"
+CITED_URL = "https://ci.example/eval.txt"
 
 
 def pipeline(program: Path, work: Path, saved: Path) -> None:
@@ -39,6 +43,14 @@ def retirement(program: Path, work: Path, saved: Path) -> None:
     save(saved, signer=host)
 
 
+def citation(program: Path, work: Path, saved: Path) -> None:
+    """An open proposal cites an evaluation."""
+    host = found_without_grants(program, work / "citing")
+    (host.home / "eval.txt").write_bytes(EVALUATION)
+    host.run(f"propose authorize-model {tour.RELEASED_MODEL} --title Title --cite eval.txt={CITED_URL}")
+    save(saved, citing=host)
+
+
 def allowed_versions(host: Machine) -> list[int]:
     check = f"check {tour.RELEASED_MODEL} --kind model --artifact"
     return [number for number in (1, 2, 3, 4) if host.attempt(f"{check} {tour.version(number)}").returncode == 0]
@@ -46,6 +58,7 @@ def allowed_versions(host: Machine) -> list[int]:
 
 restored = fixtures_named("pipelines")
 restored_with_retirement = fixtures_named("retirements")
+restored_with_citation = fixtures_named("citations")
 
 
 def test_a_token_proposes_only_its_subjects_and_learns_the_outcome_of_its_earlier_request(restored):
@@ -78,3 +91,12 @@ def test_a_waiting_release_retires_only_the_version_that_it_did_not_keep(restore
         assert (rerun["proposal_id"], rerun["outcome"]) == (vote, "approved")
         host.run(f"vote {tour.release_version(job, 4, keep=[3])['proposal_id']} approve")
     assert allowed_versions(host) == [3, 4]
+
+
+def test_a_votes_page_links_to_what_it_cites(restored_with_citation):
+    host = restored_with_citation("citing")
+    vote = host.run(f"proposal show {tour.RELEASED_MODEL}")["proposal_id"]
+    with host.serve() as server:
+        page = server.ask(f"/proposals/{vote}")
+    assert f'href="{CITED_URL}"' in page
+    assert hashlib.sha256(EVALUATION).hexdigest() in page

@@ -51,6 +51,28 @@ def found_four(members: list[Machine]) -> int:
     return port
 
 
+def found_small(members: dict[str, Machine]) -> int:
+    """Founds a group with one vote each, which its first member hosts. Returns the port.
+
+    Signatures take most of an archive's space, so prefer this to `found_four`.
+    """
+    host, *others = members.values()
+    for name, machine in members.items():
+        machine.run(f"key new {name} --algorithm ML-DSA-44")
+        machine.run(f"key show {name} --out ../{name}.json")
+    port = free_port()
+    own, *names = members
+    founders = f"--founder {own} " + " ".join(f"--founder ../{name}.json" for name in names)
+    host.run(f"init --name Clinics {founders} --url http://127.0.0.1:{port} --out ../founding.json")
+    for machine in others:
+        machine.run("founding sign ../founding.json")
+    host.run("init --from ../founding.json")
+    with host.serve(port=port) as server:
+        for machine in others:
+            machine.run(f"join {server.url}")
+    return port
+
+
 def pending(program: Path, work: Path, saved: Path) -> None:
     """With the host down, bea and cid freeze the model, and bea alone asks to freeze the agent. Dan hears nothing."""
     clock = clock_at(WRITTEN)
@@ -60,10 +82,10 @@ def pending(program: Path, work: Path, saved: Path) -> None:
         with host.serve(port=host_port):
             for machine in (cid, dan):
                 wait_until(lambda machine=machine: "bea" in machine.run("status")["reach"]["reached"], "bea's address")
-        bea.run(bea.freezing(tour.MODEL), 3)
-        assert cid.run(cid.freezing(tour.MODEL))["stopped"]
+        bea.run(tour.freezing(tour.MODEL), 3)
+        assert cid.run(tour.freezing(tour.MODEL))["stopped"]
         wait_until(lambda: bea.attempt(tour.CHECK).returncode == 3, "the stop")
-        bea.run(bea.freezing(AGENT), 3)
+        bea.run(tour.freezing(AGENT), 3)
     (bea.home / "port").write_text(str(port))
     save(saved, host=host, bea=bea, cid=cid, dan=dan)
 
@@ -185,7 +207,7 @@ def test_a_peer_is_asked_at_its_stored_address_and_its_incomplete_stop_is_joined
     dan.run(f"{tour.CHECK} --offline")
     with bea.serve(port=(bea.home / "port").read_text()):
         wait_until(lambda: dan.attempt(tour.CHECK).returncode == 3, "the stop from the peer")
-        (stop,) = dan.run(dan.freezing(AGENT), 3)["stops"]
+        (stop,) = dan.run(tour.freezing(AGENT), 3)["stops"]
     assert stop["awaited"] == ["ada", "cid"]
 
 
@@ -219,7 +241,7 @@ def test_a_receipt_for_a_stop_verifies(restored):
 def test_a_lost_lease_counts_as_running_until_it_is_cleared(restored):
     host = restored("enforcer")
     assert open_leases(host)[LOST]["lost"]
-    host.run(host.freezing(LOST))
+    host.run(tour.freezing(LOST))
 
     def outcome():
         (stop,) = (stop for stop in host.run("status")["confirmations"] if stop["subject"] == LOST)

@@ -14,7 +14,7 @@ def current(tmp_path_factory):
 
 
 def test_every_release_has_its_archive():
-    assert len(releases.names()) == 13
+    assert len(releases.names()) == 14
 
 
 def test_every_release_has_a_host_and_no_part_that_the_tests_leave_out(release):

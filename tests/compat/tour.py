@@ -106,7 +106,7 @@ def run(program, source, work):
         replica.run(f"join {server.url}")
         replica.run("status")
         # The call loses its server after the yes, so its record is spooled. Even on a busy machine, it takes no lease.
-        set_up = "import os; getattr(althing, '_watchlist', althing._slow_calls).SLOW = 3600"
+        set_up = "import os; althing._watchlist.SLOW = 3600"
         lose_server = f"os.environ.update(ALTHING_URL='http://127.0.0.1:{free_port()}')"
         guard = f"althing.audited('{MODEL}', request=lambda: 'spooled', environment='prod')"
         host.python(source, f"{set_up}\n{guard}(lambda: {lose_server} or 0.5)()", ALTHING_URL=server.url)
@@ -136,6 +136,7 @@ def run(program, source, work):
         second_import(host)
         pipeline(host, server.url)
         other_stops(host, server)
+        false_alarm(host)
         replace_a_running_version(host)
         server.ask("/v1/status")
         replica.run("host withdraw-address")
@@ -155,7 +156,7 @@ def run(program, source, work):
         server.ask("/v1/candidacy")
         host.run(f"host sign {server.url} --as ada")
     save(replica, "successor")
-    return host.transcript + replica.transcript + operations(program, work)
+    return host.transcript + replica.transcript + operations(program, work) + missed_stop(program, work)
 
 
 def grants(host):
@@ -261,13 +262,18 @@ def wrapped(model: str, options: str = "") -> str:
     return f"run {model} --kind model {options} -- /bin/sleep 600"
 
 
+def freezing(subject: str) -> str:
+    """A stop that does not also vote to revoke."""
+    return f"stop {subject} --freeze --reason Incident"
+
+
 def stop_a_command(host: Machine, model: str, signers: list[str]) -> str:
     """Freezes a model while a command runs under its grant. Returns the proposal once the stop is confirmed."""
     with host.background(wrapped(model)) as process:
         wait_until(lambda: host.run("leases")["leases"], "the lease")
         host.run("status --as ada")
         for signer in signers:
-            host.run(f"{host.freezing(model)} --as {signer}", 0 if signer == signers[-1] else 3)
+            host.run(f"{freezing(model)} --as {signer}", 0 if signer == signers[-1] else 3)
         assert process.wait() == 3
 
     def confirmed() -> list[dict]:
@@ -316,7 +322,7 @@ def plans(host: Machine) -> None:
     narrower = f"{propose} --scope environment=test --dry-run"
     for line in (f"{propose} --dry-run", propose, narrower, f"{vote} --dry-run", vote, propose, f"status {model}"):
         host.run(line)
-    host.run(f"{host.freezing(model)} --as ada --dry-run")
+    host.run(f"{freezing(model)} --as ada --dry-run")
 
 
 def approve_folder(host: Machine) -> None:
@@ -396,13 +402,27 @@ def other_stops(host: Machine, server: Server) -> None:
     for model in models:
         decide(host, f"authorize-model {model}")
         host.run(f"propose revoke-model {model} --title Unsafe --approve --as bea")
-    assert host.run(f"{host.freezing(by_command)} --as ada", 3)["other_stops"]
+    assert host.run(f"{freezing(by_command)} --as ada", 3)["other_stops"]
 
     freeze = host.run(f"propose emergency-freeze {by_server} --duration 2d --title Incident --as ada")["proposal_id"]
     signer = Server(server.url, host.transcript)
     signer.token = host.run("token create voter --scope read --scope sign --member ada")["secret"]
     assert signer.ask(f"/v1/proposals/{freeze}/votes", {"decision": "approve"})["other_stops"]
     host.run("token revoke voter")
+
+
+def false_alarm(host: Machine) -> None:
+    """A majority's plain stop revokes a model, and a member proposes its grant again with an evaluation."""
+    model = "did:example:alarm"
+    grant = decide(host, f"authorize-model {model}")
+    stop = f"stop {model} --reason Incident"
+    host.run(f"{stop} --as ada --dry-run")
+    host.run(f"{stop} --as ada", 3)
+    assert host.run(f"{stop} --as bea")["revoked"]
+    host.run(f"status {model}")
+
+    vote = host.run(f"propose renew {grant} --cite eval.txt=https://ci.example/eval.txt --as ada")["proposal_id"]
+    assert host.run(f"proposal show {vote}")["parameters"]["citations"]
 
 
 def replace_a_running_version(host: Machine) -> None:
@@ -502,6 +522,36 @@ def operations(program: Path, work: Path) -> list:
     successor.run("restore ../final.tar.gz --moved")
     successor.run("restore --in-place --retire-original")
     return host.transcript + successor.transcript
+
+
+def missed_stop(program: Path, work: Path) -> list:
+    """A replica that is cut off runs a revoked model. An auditor reads both members' copies. Returns the transcript."""
+    clock = clock_at(WRITTEN)
+    directory = work / "missed"
+    directory.mkdir()
+    host, replica, auditor = (Machine(program, directory / name, clock) for name in ("host", "replica", "auditor"))
+    port = free_port()
+    group = found(host, replica, f"--url http://127.0.0.1:{port}")
+    decide(host, f"authorize-model {MODEL}")
+    run_once = f"run {MODEL} --kind model -- /bin/true"
+    with host.serve(port=port) as server:
+        replica.run(f"join {server.url}")
+        replica.run(run_once)
+    host.run(run_once)
+    decide(host, f"revoke-model {MODEL}")
+
+    clock.update(clock_at("2025-02-01T02:00:00Z"))
+    replica.run(run_once)
+    assert replica.run("status")["health"]["allows_until"]
+    with host.serve(port=port):
+        assert replica.run("status")["after_stop"][0]["processes"]
+        replica.run("export --records ../auditor/cid")
+    host.run("export --records ../auditor/ada")
+
+    copies = f"--ledger ada --also cid --group {group}"
+    assert "ran_after_stop" in [finding["kind"] for finding in auditor.run(f"verify {copies}")["copy"]["findings"]]
+    auditor.run(f"report {copies} --since 2025-01-01 --out report.html")
+    return host.transcript + replica.transcript + auditor.transcript
 
 
 def replica_ids(host: Machine) -> list[str]:

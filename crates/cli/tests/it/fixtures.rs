@@ -13,9 +13,9 @@ use xz4rust::XzReader;
 use crate::harness::{Place, Ran};
 
 /// Each has the installation `host`. From `ad2de4c` on, it has others only if their stored form changed.
-pub const RELEASES: [&str; 13] = [
+pub const RELEASES: [&str; 14] = [
     "6b16a9d", "71ecadd", "a220609", "34711d8", "e7c9851", "8612b01", "f074793", "0bc1024",
-    "ad2de4c", "827a5a4", "632cc54", "cfad85b", "4a474ce",
+    "ad2de4c", "827a5a4", "632cc54", "cfad85b", "4a474ce", "b88e2b5",
 ];
 
 pub const ARCHIVE: &str = "fixtures.tar.xz";
