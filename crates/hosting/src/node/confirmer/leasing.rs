@@ -10,9 +10,7 @@ use uuid::Uuid;
 use crate::changes::Changes;
 use crate::node::NodeError;
 use crate::node::facades::EnforcementPoints;
-use crate::protocol::leases::{
-    KILLED, Lease, LeaseToken, Point, Stop, Stored, WaitingWrapper, Work,
-};
+use crate::protocol::leases::{Lease, LeaseToken, Point, Stop, Stored, WaitingWrapper, Work};
 use crate::store::denied_starts;
 use crate::store::leases::{self, MAX_LEASES, RENEWAL};
 use crate::time::{difference, shifted};
@@ -105,7 +103,6 @@ impl EnforcementPoints<'_> {
             .last_seen
             .take()
             .map(|at| shifted(at, offset).min(now));
-        let is_killed = lease.end.as_ref().is_some_and(|end| end.cause == KILLED);
 
         let file = leases::known(self.node.directory.dir(), lease.id);
         let known = file.as_ref().map(|file| &file.lease);
@@ -113,10 +110,6 @@ impl EnforcementPoints<'_> {
             (lease.started_at, lease.entry) = (known.started_at, known.entry);
             // A renewal that was still on its way must not bring back a term that its holder has withdrawn.
             lease.term_ms = known.term_ms.and(lease.term_ms);
-        } else if is_killed && last_seen.is_none() {
-            // A wrapper of 0.1.3 reports a killed predecessor in this way, perhaps months after the operator has cleared
-            // its lease.
-            return Ok(());
         } else if self.node.confirmer.lease_count.fetch_add(1, Relaxed) >= MAX_LEASES {
             let message = "this installation has too many leases; run `althing leases`";
             return Err(io::Error::other(message).into());
