@@ -46,13 +46,15 @@ pub fn start(cluster: &ClusterArgs, global: &GlobalArgs, session: &CliSession) -
     not_started(&command.args(json).args(&cluster.arguments).exec())
 }
 
-/// Passes the state directory to a node, so that it can reuse this user's earlier verification. It is passed in the
-/// environment because an earlier release would refuse an unknown option.
+/// Passes the state directory to a node, so that it can reuse this user's earlier verification.
 fn set_state_dir(command: &mut Command, state: Option<&Path>) {
-    match state {
-        Some(dir) => command.env("ALTHING_STATE", dir),
-        None => command.env_remove("ALTHING_STATE"),
-    };
+    // The node must not inherit a directory that this command has found unusable.
+    command.env_remove("ALTHING_STATE");
+    if let Some(dir) = state {
+        let mut option = OsString::from("--state=");
+        option.push(dir);
+        command.arg(option);
+    }
 }
 
 fn not_started(error: &io::Error) -> CliError {
@@ -165,11 +167,10 @@ impl AttachedNode {
 
 fn spawn_node(dir: &Path, state: Option<&Path>, log: &NodeLog) -> io::Result<Child> {
     let mut command = Command::new(program());
-    command.args(["run", "--attached", "--"]).arg(dir);
-    // These are environment variables because a node of an earlier release would refuse unknown options.
-    command.env("ALTHING_LOG", &log.level);
-    command.env("ALTHING_LOG_FORMAT", log.format);
     set_state_dir(&mut command, state);
+    command.args(["run", "--attached"]);
+    command.args(["--log", &log.level, "--log-format", log.format]);
+    command.arg("--").arg(dir);
     // Keep terminal signals away from the node: the server ignores SIGHUP, and needs the node while it drains.
     command.process_group(0);
     command.stdin(Stdio::piped()).stdout(Stdio::null()).spawn()

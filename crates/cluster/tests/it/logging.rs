@@ -12,9 +12,8 @@ fn a_node_decides_while_nobody_reads_its_log_and_logs_as_its_server_does() {
     let cluster = TestCluster::of(1);
     // It exits with this test, which holds its standard input.
     let mut node = Command::new(PROGRAM)
-        .args(["run", "--attached"])
+        .args(["run", "--attached", "--log-format", "json"])
         .arg(cluster.node(1))
-        .env("ALTHING_LOG_FORMAT", "json")
         .env("RUST_LOG", "debug")
         .stdin(Stdio::piped())
         .stderr(Stdio::piped())
