@@ -5,7 +5,8 @@
 
 use std::cmp::Ordering;
 
-/// The release before this one.
+/// The oldest release whose leases and confirmations have everything that a receipt rests on. Raise it only when those
+/// messages change, because the group can't confirm a stop while a machine is refused.
 pub(crate) const OLDEST_PEER: &str = "0.1.11";
 
 pub(crate) fn compare(version: &str, other: &str) -> Ordering {
@@ -27,12 +28,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_releases_before_the_previous_one_need_an_upgrade() {
+    fn only_releases_before_the_oldest_peer_need_an_upgrade() {
         for (version, expected) in [
             ("0.1.2", true),
             ("0.1.10", true),
             ("unknown", true),
             (OLDEST_PEER, false),
+            ("0.1.12", false),
             (env!("CARGO_PKG_VERSION"), false),
             ("1.0.0-rc1", false),
         ] {
