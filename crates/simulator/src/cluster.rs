@@ -6,7 +6,7 @@ mod context;
 mod gossip;
 mod guard;
 mod rounds;
-mod victims;
+pub(crate) mod victims;
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
@@ -126,7 +126,7 @@ pub(crate) struct Cluster {
     values: BTreeMap<Digest, Rc<Value>>,
     /// The second value of a round whose proposer equivocates.
     twins: BTreeMap<(u64, u32), Digest>,
-    /// A cache of `victims::of`, keyed by the honest nodes and their weights.
+    /// A cache of `victims::even_split`, keyed by the honest nodes and their weights.
     victims: RefCell<BTreeMap<Vec<(usize, u64)>, MemberSet>>,
     /// For each height, the first value that an honest node decided, and that node.
     chain: Vec<(Digest, usize)>,

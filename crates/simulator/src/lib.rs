@@ -322,6 +322,7 @@ impl<'f> Simulation<'f> {
 /// Shared with Althing's own program and tests. Not part of the stable API.
 #[doc(hidden)]
 pub mod internal {
+    pub use crate::cluster::victims::even_split;
     pub use crate::machines::{
         Faults, MachineNetwork, MachineUse, Machines, Wire, ask, copy_dir, machine_at, submit,
         unreachable, url,

@@ -245,7 +245,7 @@ impl World<'_> {
         let mut known = self.cluster.victims.borrow_mut();
         *known
             .entry(honest.collect())
-            .or_insert_with_key(|honest| victims::of(honest))
+            .or_insert_with_key(|honest| MemberSet::from_iter(victims::even_split(honest)))
     }
 
     /// Returns the value that a Byzantine node signs instead of `value`.

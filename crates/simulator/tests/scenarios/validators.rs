@@ -1,5 +1,6 @@
 //! A simulated cluster's validators, its quorum and its guard against a halt.
 
+use althing_simulator::internal::even_split;
 use althing_simulator::{Mode, RoundVote, Sweep};
 
 use super::situations::{Outcome, SITUATIONS, Situation, Vote};
@@ -99,4 +100,21 @@ fn the_lint_names_each_validator_that_the_quorum_needs() {
     };
     assert!(lint(3).concat().contains("halts whenever n2 is down"));
     assert!(lint(4).is_empty());
+}
+
+#[test]
+fn liars_split_the_honest_nodes_as_evenly_as_the_weights_allow_in_any_order() {
+    for (weights, lighter) in [
+        (vec![4, 5, 1, 1, 1], 6),
+        (vec![5, 4, 1, 1, 1], 6),
+        (vec![1, 9, 1, 9], 10),
+        (vec![7, 1, 1], 2),
+        (vec![3], 0),
+        (vec![], 0),
+    ] {
+        let nodes: Vec<(usize, u64)> = weights.iter().copied().enumerate().collect();
+        let side: u64 = even_split(&nodes).iter().map(|&node| weights[node]).sum();
+        let total: u64 = weights.iter().sum();
+        assert_eq!(side.min(total - side), lighter, "{weights:?}");
+    }
 }
