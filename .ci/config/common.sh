@@ -27,11 +27,18 @@ limit_searches() {
     is_full || export ALTHING_SEARCH_SECONDS=${ALTHING_SEARCH_SECONDS:-$1}
 }
 
+# one_at_a_time NAME COMMAND...
+# Steps that run side by side must not install into one place at once.
+one_at_a_time() (
+    flock 9
+    "${@:2}" 9>&-
+) 9>"$cache/$1.lock"
+
 debian_packages() {
     local apt=(env DEBIAN_FRONTEND=noninteractive apt-get -qq -o Acquire::Retries=3)
     [ "$(id -u)" = 0 ] || apt=(sudo "${apt[@]}")
-    "${apt[@]}" update
-    "${apt[@]}" install -y --no-install-recommends "$@" >/dev/null
+    one_at_a_time apt "${apt[@]}" update
+    one_at_a_time apt "${apt[@]}" install -y --no-install-recommends "$@" >/dev/null
 }
 
 # need PROGRAM DEBIAN_PACKAGE...
@@ -57,6 +64,10 @@ need_postgres() {
 python_environment() {
     # Debian packages the module that creates environments separately.
     python3 -c 'import ensurepip' 2>/dev/null || debian_packages python3 python3-venv
+    one_at_a_time "${1##*/}" pip_install_into "$@"
+}
+
+pip_install_into() {
     [ -x "$1/bin/pip" ] || python3 -m venv "$1"
     "$1/bin/pip" install --quiet --no-compile "${@:2}"
 }
@@ -105,16 +116,57 @@ in_other_tree() (
     "${@:3}"
 )
 
-# Runs step_NAME for each NAME among the arguments, or for all of $steps.
-# shellcheck disable=SC2086,SC2154
-run_steps() {
+# timed FILE NAME COMMAND...
+# Runs the command, and appends its result and times to the file, for print_times.
+timed() {
+    local TIMEFORMAT='%0R %0U %0S' times status result=passed
+    # Bash would ignore `set -e` inside a command whose status is tested.
+    set +e
+    { times=$({ time { (set -e; "${@:3}") >&3 2>&4 3>&- 4>&-; }; } 2>&1); } 3>&1 4>&2
+    status=$?
+    set -e
+    [ "$status" = 0 ] || result=FAILED
+    echo "$2 $result $times" >>"$1"
+    return "$status"
+}
+
+# print_times FILE HEADING [WALL_SECONDS]
+# The total of the wall times is their sum, unless it is given.
+print_times() {
+    awk -v heading="$2" -v total_wall="${3:-}" '
+        function row(name, result, wall, cpu) {
+            printf "| %-26s | %-6s | %3d:%02d | %3d:%02d |\n", name, result, wall / 60, wall % 60, cpu / 60, cpu % 60
+        }
+        BEGIN {
+            printf "\n| %-26s | result |   wall |    CPU |\n", heading
+            print "| -------------------------- | ------ | -----: | -----: |"
+        }
+        { row($1, $2, $3, $4 + $5); wall += $3; cpu += $4 + $5 }
+        END { row("total", "", total_wall == "" ? wall : total_wall, cpu) }
+    ' "$1"
+}
+
+# check_steps NAME...
+# shellcheck disable=SC2154
+check_steps() {
     local step
-    [ $# -gt 0 ] || set -- $steps
     for step in "$@"; do
         declare -F "step_$step" >/dev/null || fail "unknown step '$step'; the steps are: $steps"
     done
+}
+
+run_step() {
+    printf '\n=== %s  %s %s\n' "$(date +%T)" "${0##*/}" "$1"
+    "step_$1"
+}
+
+# Runs step_NAME for each NAME among the arguments, or for all of $steps.
+# shellcheck disable=SC2086
+run_steps() {
+    local step
+    [ $# -gt 0 ] || set -- $steps
+    check_steps "$@"
     for step in "$@"; do
-        printf '\n=== %s  %s %s\n' "$(date +%T)" "${0##*/}" "$step"
-        "step_$step"
+        run_step "$step"
     done
 }
