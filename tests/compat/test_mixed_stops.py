@@ -1,7 +1,6 @@
-"""A plain `althing stop` in a group where some members still have the release, whose `stop` only freezes."""
+"""A plain `althing stop` in a group where some members still have the release."""
 
 import os
-import subprocess
 from pathlib import Path
 
 import pytest
@@ -12,10 +11,6 @@ from test_stop_files import found_four
 
 OLD = Path(os.environ["ALTHING_RELEASED"]) / "althing"
 STOP = f"stop {tour.MODEL} --reason Incident"
-
-pytestmark = pytest.mark.skipif(
-    "--freeze" in subprocess.check_output([OLD, "stop", "--help"], text=True), reason="the release has the same default"
-)
 
 
 @pytest.fixture(params=[OLD, CURRENT], ids=["old-host", "new-host"])
@@ -28,16 +23,21 @@ def members(request, tmp_path):
         yield machines
 
 
+def votes_of(report):
+    return {stop["proposal"] for stop in report["stops"]}
+
+
 @pytest.mark.parametrize("is_old_first", [True, False], ids=["old-first", "new-first"])
 def test_plain_stops_of_both_versions_freeze_together_and_a_majority_makes_that_last(members, is_old_first):
     _, bea, cid, dan = members
     first, second = (bea, cid) if is_old_first else (cid, bea)
-    freeze = first.run(STOP, 3)["stops"][0]["proposal"]
-    assert second.run(STOP)["stops"][0]["proposal"] == freeze
+    proposed = first.run(STOP, 3)
+    joined = second.run(STOP)
+    assert votes_of(joined) == votes_of(proposed)
+    assert not joined["revoked"]
     assert [member.run(tour.CHECK, 3)["reason"] for member in members] == ["frozen"] * 4
 
-    assert dan.run(STOP)["revoked"] is False
-    assert bea.run(f"{STOP} --revoke")["stopped"]
+    assert dan.run(STOP)["revoked"]
     assert [member.run(tour.CHECK, 3)["reason"] for member in members] == ["revoked"] * 4
 
 
