@@ -25,11 +25,8 @@ EVERYONE = "all members"
 
 @cache
 def group_option(deployment: Deployment) -> tuple[str, ...]:
-    """What `verify` and `report` need for a copy. Releases up to 0.1.11 have no such option."""
-    host = deployment[HOST]
-    if "--group" not in host.text("verify", "--help"):
-        return ()
-    return ("--group", host.must("verify")["ledger"])
+    """What `verify` and `report` need for a copy."""
+    return ("--group", deployment[HOST].must("verify")["ledger"])
 
 
 def copy_for_auditor(deployment: Deployment, clocks: Clocks, member: str) -> Installation:
@@ -37,9 +34,6 @@ def copy_for_auditor(deployment: Deployment, clocks: Clocks, member: str) -> Ins
     earlier = sum(each.startswith(name) for each in deployment.installations)
     auditor = deployment.add(Machine(f"{name}{earlier}", member, "none"))
     clocks.set_auditors(auditor)
-    if not group_option(deployment):
-        # Releases up to 0.1.11 export without anchoring.
-        deployment[member].must("records", "anchor")
     deployment[member].must("export", "--records", str(auditor.ledger))
     return auditor
 
@@ -57,7 +51,6 @@ class Audit:
         self.decisions = group.decisions(clocks)
         self._grants = [decision for decision in self.decisions if decision.proposal in group.grants]
         self._subjects = {decision.subject for decision in self.decisions}
-        self._assesses = False
         self._auditors: list[Installation] = []
         self._sum: Counter[str] = Counter()
 
@@ -71,7 +64,6 @@ class Audit:
         yield from _counts(member, "export", violations)
 
         verify = auditor.must("records", "verify", "--member", member)
-        self._assesses = outputs.assesses(verify)
         for restore in verify.get("restores", []):
             since = self._clocks.true_time(restore["backup_at"], member)
             yield StatedLoss(since, self._clocks.true_time(restore["restored_at"], member), member)
@@ -83,7 +75,7 @@ class Audit:
         yield from _counts(member, "CSV", outputs.of_records_csv(table))
         yield from _counts(member, "verify", outputs.of_verify(verify))
         yield from _counts(member, "copy's status", self._status_figures(auditor.run("status").json))
-        if self._assesses and any(record["kind"] in outputs.CALL_KINDS for record in exported):
+        if any(record["kind"] in outputs.CALL_KINDS for record in exported):
             report = auditor.text("report", *group_option(self._deployment), "--since", "2020-01-01", "--out", "-")
             yield from _counts(member, "report", outputs.of_report(report))
             yield from _counts(member, "verify's older fields", outputs.of_released_fields(verify))
@@ -91,8 +83,6 @@ class Audit:
     def read_all_copies(self) -> Iterator[Count]:
         """The copies that have been read, in one audit. Its figures have to be the sums of theirs."""
         group = group_option(self._deployment)
-        if not group:
-            return
         auditor, *others = self._auditors
         copies = [*group, *(word for other in others for word in ("--also", str(other.ledger)))]
         report = auditor.text("report", *copies, "--since", "2020-01-01", "--out", "-")
@@ -147,7 +137,7 @@ class Audit:
         return True
 
     def _status_figures(self, status: Record) -> Figures:
-        return outputs.of_status(status, self._subjects, self._assesses)
+        return outputs.of_status(status, self._subjects)
 
     def read_installation(self, member: str) -> Iterator[Event]:
         """These outputs keep running totals, whereas a copy is counted from its first record."""
@@ -159,7 +149,7 @@ class Audit:
             status = json.loads(self._get(member, "/v1/status"))
             yield from _counts(member, "/v1/status", self._status_figures(status))
             yield from _counts(member, "/uses.csv", outputs.of_uses_csv(self._get(member, "/uses.csv")))
-            yield from _counts(member, "/metrics", outputs.of_metrics(self._get(member, "/metrics"), self._assesses))
+            yield from _counts(member, "/metrics", outputs.of_metrics(self._get(member, "/metrics")))
 
     def _get(self, member: str, path: str) -> str:
         body = request(self._deployment, member, path)

@@ -1,7 +1,4 @@
-"""Turns each of Althing's outputs into figures with common names.
-
-Releases up to 0.1.10 have no assessments. They show a call by its stored verdict, and every start as allowed.
-"""
+"""Turns each of Althing's outputs into figures with common names."""
 
 import csv
 import io
@@ -34,9 +31,7 @@ def is_start(record: Record) -> bool:
 
 
 def assessment_of(record: Record) -> Assessment:
-    if "assessment" in record:
-        return ASSESSMENTS[record["assessment"]]
-    return _of_reason(record.get("judgement", {}).get("reason", "granted"))
+    return ASSESSMENTS[record["assessment"]]
 
 
 def content_of(record: Record) -> Content:
@@ -78,11 +73,10 @@ def of_records_csv(text: str) -> Figures:
     calls: Counter[Assessment] = Counter()
     starts: Counter[Assessment] = Counter()
     for row in csv.DictReader(io.StringIO(text)):
-        assessment = ASSESSMENTS.get(row.get("assessment", "")) or _of_reason(row.get("judgement.reason") or "granted")
         if row["kind"] in CALL_KINDS:
-            calls[assessment] += 1
+            calls[assessment_of(row)] += 1
         elif row.get("output.event") == "started" and row.get("output.detail") == "run":
-            starts[assessment] += 1
+            starts[assessment_of(row)] += 1
     return _of_calls(calls) | _tally("starts", starts)
 
 
@@ -97,19 +91,7 @@ def _of_completeness(output: Record) -> Figures:
     return {f"records {gap}": output["completeness"][gap] for gap in GAPS}
 
 
-def assesses(verify: Record) -> bool:
-    """Whether the program has assessments. If it does, no output may go without them."""
-    return "calls" in verify
-
-
 def of_verify(verify: Record) -> Figures:
-    if not assesses(verify):
-        return _of_completeness(verify) | {
-            "calls not_allowed": verify["denied"],
-            "calls after_stop": verify["recalled"],
-            "calls unjudged": verify["unjudged"],
-        }
-
     figures = _of_completeness(verify)
     for what in ("calls", "starts"):
         figures |= {f"{what} {assessment}": verify[what][assessment] for assessment in ASSESSMENTS.values()}
@@ -131,27 +113,27 @@ def of_released_fields(verify: Record) -> Figures:
     return {"calls after_stop": verify["recalled"], "calls unjudged": verify["unjudged"]}
 
 
-def of_status(status: Record, subjects: set[str], assesses: bool) -> Figures:
+def of_status(status: Record, subjects: set[str]) -> Figures:
     figures = _of_completeness(status) | {violations_of(subject): 0 for subject in subjects}
     figures |= {violations_of(each["name"]): each["uses"] for each in status["unauthorized"]}
     figures["listed violations"] = sum(each["uses"] for each in status["unauthorized"])
     figures["calls unjudged"] = sum(each["calls"] for each in status["unjudged"])
-    if assesses:
-        for what in ("calls", "starts"):
-            figures[f"{what} after_stop"] = sum(each[what] for each in status["after_stop"])
+    for what in ("calls", "starts"):
+        figures[f"{what} after_stop"] = sum(each[what] for each in status["after_stop"])
     return figures
 
 
-def of_metrics(text: str, assesses: bool) -> Figures:
-    names = {"althing_unauthorized_uses": "listed violations", "althing_unjudged_calls": "calls unjudged"}
-    if assesses:
-        names["althing_calls_after_stop"] = "calls after_stop"
+def of_metrics(text: str) -> Figures:
+    names = {
+        "althing_unauthorized_uses": "listed violations",
+        "althing_unjudged_calls": "calls unjudged",
+        "althing_calls_after_stop": "calls after_stop",
+    }
     samples = dict(re.findall(r"^(\w+) (\d+)$", text, re.MULTILINE))
     return {name: int(samples[metric]) for metric, name in names.items()}
 
 
 def of_report(html: str) -> Figures:
-    """Only for a program that assesses. Earlier reports have their totals only in a sentence."""
     (totals,) = re.findall(r'<[^>]* id="use-totals"[^>]*>', html)
     values = dict(re.findall(r'data-([a-z-]+)="(\d+)"', totals))
     names = {"uses": "uses", "not-allowed": "calls not_allowed", "after-stop": "calls after_stop"}
@@ -176,10 +158,10 @@ def overruns_of_report(html: str) -> tuple[Overrun, ...]:
 
 def overruns_of_verify(verify: Record) -> tuple[Overrun, ...]:
     """For `althing verify` on a copy."""
-    findings = [each for each in verify.get("copy", {}).get("findings", []) if each["kind"] == "ran_after_stop"]
+    findings = [each for each in verify["copy"]["findings"] if each["kind"] == "ran_after_stop"]
     return tuple(Overrun(each["name"], each["delay_ms"] / 1000, each["count"]) for each in findings)
 
 
 def overruns_of_status(status: Record) -> tuple[Overrun, ...]:
-    listed = [each for each in status.get("after_stop", []) if each.get("processes")]
+    listed = [each for each in status["after_stop"] if each.get("processes")]
     return tuple(Overrun(each["name"], each["delay_ms"] / 1000, each["processes"]) for each in listed)
