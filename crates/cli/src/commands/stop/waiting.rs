@@ -85,6 +85,15 @@ impl Wait<'_> {
         let mut progress = None;
         let mut is_listening = self.takes_enter(Duration::ZERO);
         let result = line.during(work, |waited| {
+            if is_listening && take_enter(Duration::ZERO) {
+                watcher.give_up();
+            }
+            if !is_listening && self.takes_enter(waited) {
+                // A second key press at the question must not keep the ballot on this machine.
+                is_listening = discard_typed_input().is_ok();
+            }
+
+            // This comes second, or an Enter that answers the line at once could be discarded.
             if watcher.take_news() {
                 progress = self.progress(plans);
             }
@@ -92,14 +101,6 @@ impl Wait<'_> {
                 Some(progress) => line.show(progress),
                 None if waited >= BLANK => line.show(text),
                 None => {}
-            }
-
-            if is_listening && take_enter(Duration::ZERO) {
-                watcher.give_up();
-            }
-            if !is_listening && self.takes_enter(waited) {
-                // A second key press at the question must not keep the ballot on this machine.
-                is_listening = discard_typed_input().is_ok();
             }
         });
         Ok(Waited {
