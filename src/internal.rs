@@ -123,8 +123,13 @@ pub mod log_writer {
     pub use crate::storage::log_writer::{Drain, LogWriter, start};
 }
 
+pub mod joining {
+    pub use crate::plan::joining::{freeze_to_sign, stop_to_join, stops_to_sign, unsigned_twins};
+}
+
 pub mod offers {
-    pub use crate::plan::offers::{MAX_OFFERS, Offer, OpenStops, could_freeze, lasts_as_long};
+    pub use crate::plan::offers::{MAX_OFFERS, Offer, OpenStops, lasts_as_long};
+    pub use crate::plan::open_stop::{OpenStop, StopPart};
 }
 
 pub mod outcome {
@@ -239,8 +244,8 @@ pub mod side_files {
 pub mod stale {
     pub use crate::plan::stale::{
         AFTER_RELEASE, freeze_during, grants_since, has_grant_since, is_dated_ahead,
-        is_for_one_grant, is_left_by_lift, is_lifted, is_stale, lift_since, lifted_at,
-        opposing_vote, overlap, stop_target,
+        is_for_one_grant, is_left_by_lift, is_lifted, is_overtaken, is_stale, lift_since,
+        lifted_at, opposing_vote, overlap, stop_target,
     };
 }
 

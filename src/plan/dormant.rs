@@ -9,6 +9,7 @@
 //! | Can it no longer take effect? | [`is_lost`] | outcomes, forecasts and repeated proposals |
 //! | Is nobody asked to vote? | [`is_dormant`]: lost, [abandoned](is_abandoned) or [moot](is_moot_stop) | status, mail and pages |
 //! | Has the group decided on a stop since? | [`is_stale`], [`is_lifted`](super::stale::is_lifted) | joining and offering stops |
+//! | May nobody approve it, for that reason? | [`is_overtaken`](super::stale::is_overtaken) | signing, and every list |
 //! | Would a stop do what its signers mean? | `is_worth_approving`, [`is_dated_ahead`](super::stale::is_dated_ahead), [`has_grant_since`](super::stale::has_grant_since) | joining and offering stops |
 //! | May another vote replace it? | [`gives_way`](crate::plan::guards::gives_way), [`is_defeated`](crate::plan::guards::is_defeated), [`is_outgrown`](super::outgrown::is_outgrown), [`is_leftover`](crate::plan::guards::is_leftover) | the guards, which hosts of every release apply |
 

@@ -11,7 +11,9 @@ pub(crate) mod dormant;
 pub(crate) mod future;
 pub(crate) mod guards;
 pub(crate) mod intent;
+pub(crate) mod joining;
 pub(crate) mod offers;
+pub(crate) mod open_stop;
 pub(crate) mod outcome;
 pub(crate) mod outgrown;
 pub(crate) mod past;
@@ -36,7 +38,7 @@ use crate::authorization::VoteBrief;
 use crate::ledger::signing::ProposalDraft;
 use crate::rules::Command;
 use crate::rules::action::Action;
-use crate::rules::kind::Decision;
+use crate::rules::kind::{Decision, ProposalKind};
 use crate::values::digest::Digest;
 use crate::values::id::{LedgerId, NodeId, ProposalId, Subject};
 use crate::values::label::Prose;
@@ -217,10 +219,12 @@ pub enum Caution {
     Lifted(ProposalId),
     /// Since the revocation of a whole subject was proposed, this vote has passed a grant for it, or revoked only one.
     Opposes(ProposalId),
-    /// This stop stays open after a lift. It can still pass, but nobody is asked to approve it.
+    /// This stop stays open after the lift, but nobody is asked to approve it.
     Leftover(ProposalId),
     /// This open vote would replace a grant that the delegation comes from, and so end the delegation.
     ReplacesParent(ProposalId),
+    /// The stop leaves out its proposal of this kind, because the member has used up its daily budget.
+    LeftOut(ProposalKind),
 }
 
 impl PlanStep {

@@ -3,7 +3,10 @@
 //! Approvals count for one proposal, so members who say stop in different words can be a majority and still stop
 //! nothing. Approving the other votes unasked could sign more than a member means, so each is offered instead.
 
+use std::collections::BTreeMap;
+
 use super::Prospect;
+use super::open_stop::OpenStop;
 use super::stale::{
     has_grant_since, is_dated_ahead, is_for_one_grant, is_stale, is_stale_for, stop_target,
 };
@@ -71,10 +74,9 @@ impl<'a> OpenStops<'a> {
         now: Timestamp,
         count: impl Fn(&ProposalState) -> Prospect,
     ) -> Self {
-        let stops = state
-            .proposals
-            .open()
-            .filter(|vote| vote.content.action.is_stop());
+        let open = state.proposals.open();
+        let stops =
+            open.filter(|vote| vote.content.action.is_stop() && !is_stale(state, &vote.content));
         Self {
             state,
             now: now.max(state.now),
@@ -126,11 +128,21 @@ impl<'a> OpenStops<'a> {
         offers
     }
 
-    /// The votes that someone approves, and that would stop some of what `wanted` stops, oldest first.
+    /// Each subject's open stop, the oldest first.
     #[must_use]
-    pub fn overlapping(&self, wanted: &Action) -> Vec<&'a ProposalState> {
-        let votes = self.votes.iter().map(|(vote, _)| *vote);
-        votes.filter(|vote| self.helps(vote, wanted)).collect()
+    pub fn by_subject(&self) -> Vec<OpenStop> {
+        let mut by_target = BTreeMap::<_, Vec<_>>::new();
+        for (vote, prospect) in &self.votes {
+            if let Some(target) = stop_target(&vote.content.action) {
+                by_target.entry(target).or_default().push((*vote, prospect));
+            }
+        }
+        let mut stops = Vec::new();
+        for (target, votes) in by_target {
+            stops.extend(OpenStop::of(self.state, self.now, target, &votes));
+        }
+        stops.sort_by_key(|stop| stop.since);
+        stops
     }
 
     /// Returns whether the group still allows something that `stop` would stop. A local block doesn't count.
@@ -240,8 +252,7 @@ pub fn lasts_as_long(passed: &Action, wanted: &Action) -> bool {
 }
 
 /// Returns whether these members could pass a freeze that is proposed at `at`, as a minority or as a majority.
-#[must_use]
-pub fn could_freeze(state: &State, members: &[NodeId], at: Timestamp) -> bool {
+pub(super) fn could_freeze(state: &State, members: &[NodeId], at: Timestamp) -> bool {
     let present = members
         .iter()
         .filter_map(|member| state.members.present(*member));

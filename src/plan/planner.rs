@@ -62,6 +62,9 @@ pub trait StopCounter {
     /// The next stop that the member's approval of an identical one covers.
     fn unsigned_twin(&self, state: &State, member: NodeId) -> Option<ProposalId>;
 
+    /// How many more of the member's stops may wait for the host.
+    fn room_for(&self, member: NodeId) -> usize;
+
     /// What an open stop still needs.
     fn prospect(&self, state: &State, vote: &ProposalState) -> Prospect;
 }
@@ -199,7 +202,7 @@ impl<'a> Planner<'a> {
             Wish::AcceptOffer { proposal, reason } => {
                 let (state, vote) = self.find(*proposal)?;
                 if !is_worth_approving(state, vote, self.now) {
-                    return Err(Hazard::stale_stop().into());
+                    return Err(Hazard::stale_stop(&vote.content.action).into());
                 }
                 self.vote(plan, *proposal, Decision::Approve, reason)?
             }

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::Future;
 use super::crossing::undone_by;
+use super::stale::is_overtaken;
 use crate::plan::guards::{Hazard, match_urn};
 use crate::rules::State;
 use crate::rules::state::{ProposalState, ProposalStatus};
@@ -61,6 +62,10 @@ pub enum Prospect {
 
 /// The guards on anyone's approval. Signing and prospects share them, so nobody is asked for what would be refused.
 pub fn check_approval(state: &State, vote: &ProposalState) -> Result<(), Hazard> {
+    // Hosts don't apply this guard, so they still record such a ballot from an earlier release.
+    if is_overtaken(state, vote) {
+        return Err(Hazard::stale_stop(&vote.content.action));
+    }
     Hazard::check_approval(state, vote)?;
     match_urn(&vote.content.action)
 }

@@ -3,8 +3,9 @@
 //! Members who stop a model in different words leave some votes open for a day. The group may decide the matter
 //! meanwhile, and one more approval of such a vote would then overturn that decision.
 //!
-//! A lift ends no vote, because no rule can tell a false alarm from a faulty version that was rolled back. Althing stops
-//! asking for the votes that are left over, and signs one only for a member who names its id.
+//! The rules keep such a vote open, but Althing signs no approval of it: it is [overtaken](is_overtaken). The exception
+//! is the revocation of one grant, which may be a faulty version that the group has rolled back. Nobody is asked to
+//! approve that, but a member who names its id still can.
 
 use crate::authorization::overtakes;
 use crate::plan::guards::is_leftover;
@@ -39,11 +40,19 @@ pub fn is_stale(state: &State, stop: &Proposal) -> bool {
     stop_target(&stop.action).is_some_and(|target| is_stale_for(state, stop, &target))
 }
 
-/// Returns whether an open stop is [lifted](is_lifted) for its whole target.
+/// Returns whether an open vote is a [stale](is_stale) stop that nobody may approve any more.
+#[must_use]
+pub fn is_overtaken(state: &State, vote: &ProposalState) -> bool {
+    let stop = &vote.content;
+    vote.ended.is_none() && !is_for_one_grant(&stop.action) && is_stale(state, stop)
+}
+
+/// Returns whether an open vote revokes one grant, and is [lifted](is_lifted).
 #[must_use]
 pub fn is_left_by_lift(state: &State, vote: &ProposalState) -> bool {
     let stop = &vote.content;
     vote.ended.is_none()
+        && is_for_one_grant(&stop.action)
         && stop_target(&stop.action).is_some_and(|target| is_lifted(state, stop, &target))
 }
 

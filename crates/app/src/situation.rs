@@ -20,7 +20,7 @@ use althing::ledger::Moment;
 use althing::records::UseCounts;
 use althing::{NodeId, State, Subject};
 use althing_hosting::Node;
-use althing_hosting::internal::{CopiedConfirmations, GroupUse, UseLists, ledger_dir};
+use althing_hosting::internal::{CopiedConfirmations, GroupUse, Plans, UseLists, ledger_dir};
 use althing_views::SettledState;
 use althing_views::model::refusals::RefusedRequests;
 use althing_views::model::standing::has_block;
@@ -55,7 +55,10 @@ pub(crate) struct CopiedEvidence {
 
 impl<'a> Situation<'a> {
     pub fn now(node: &'a Node, authorizer: &'a Authorizer) -> Self {
-        let state = SettledState::of(authorizer);
+        let mut state = SettledState::of(authorizer);
+        if let Some(stops) = Plans::of(node).open_stops() {
+            state = state.with_open_stops(stops);
+        }
         Self::new(node, authorizer, state, authorizer.state())
     }
 

@@ -7,7 +7,7 @@ use super::exit::ExitReason;
 use althing::authorization::VoteBrief;
 use althing::internal::authorization::Standings;
 use althing::internal::dormant::{is_lost, is_moot_stop};
-use althing::internal::stale::lift_since;
+use althing::internal::stale::{is_overtaken, lift_since};
 use althing::rules::State;
 use althing::rules::names::NameError;
 use althing::rules::state::ProposalState;
@@ -187,7 +187,9 @@ pub fn proposal_to_vote_on<'a>(
 
     let vote = proposal(state, text)?;
     let mut by_id = state.proposals.with_id_prefix(text);
-    if lift_since(state, vote).is_none() || by_id.any(|other| other.id == vote.id) {
+    let is_named_by_id = by_id.any(|other| other.id == vote.id);
+    // The planner refuses to approve an overtaken vote, however it is named.
+    if lift_since(state, vote).is_none() || is_named_by_id || is_overtaken(state, vote) {
         return Ok(vote);
     }
 

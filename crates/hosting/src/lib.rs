@@ -92,7 +92,6 @@ pub mod internal {
         LeaseToken, OutageCause, Runs, Seen, Sighting, Usage, Work, unwanted_end,
     };
     pub use crate::protocol::role::Reason;
-    pub use crate::protocol::stops::open_stop;
     pub use crate::protocol::use_lists::{GroupUse, LocalUse, UseList};
     pub use crate::state_directory::state_directory;
     pub use crate::store::confirmations::Holdings;

@@ -1,5 +1,7 @@
 //! The URLs of the pages, so that notices, forms and mail can link to pages without depending on their code.
 
+use althing::internal::offers::OpenStop;
+use althing::rules::action::FreezeTarget;
 use althing::{GrantId, GrantKind, NodeId, ProposalId, Subject};
 
 /// How pages link to each other.
@@ -179,6 +181,27 @@ pub fn freeze(subject: &Subject) -> String {
         "/stop",
         [("subject", subject.as_str()), (FREEZE_ONLY, "on")],
     )
+}
+
+/// The Stop page for a target. The freeze of everything has an ordinary form instead.
+#[must_use]
+pub fn stop(target: &FreezeTarget, is_freeze_only: bool) -> String {
+    match target {
+        FreezeTarget::Everything => {
+            "/propose?kind=emergency-freeze&target=*&title=Freeze+everything".to_owned()
+        }
+        FreezeTarget::Subject(subject) if is_freeze_only => freeze(subject),
+        FreezeTarget::Subject(subject) => query("/stop", [("subject", subject.as_str())]),
+    }
+}
+
+/// The one page on which a member joins an open stop.
+#[must_use]
+pub fn open_stop(open: &OpenStop) -> String {
+    match (&open.target, open.main_vote()) {
+        (FreezeTarget::Everything, Some(vote)) => LinkStyle::Paths.proposal(vote),
+        (target, _) => stop(target, open.is_freeze_only()),
+    }
 }
 
 /// A path with parameters; those without a value are left out.

@@ -12,7 +12,6 @@ pub mod integrity;
 pub mod inventory;
 pub mod notices;
 pub mod outcome;
-pub mod plain_stop;
 pub mod refusals;
 pub mod register;
 pub mod renewal;

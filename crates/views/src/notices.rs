@@ -7,9 +7,9 @@ mod crossing_votes;
 mod freezes;
 mod grants;
 mod lost_votes;
+mod open_stops;
 mod reversals;
 mod revocations;
-mod split_stops;
 mod votes;
 
 use std::cell::RefCell;
@@ -30,8 +30,6 @@ use crate::wording::names::Names;
 use crate::wording::words::{self};
 use althing::authorization::GrantStanding;
 use althing::internal::authorization::Standings;
-use althing::internal::offers::OpenStops;
-use althing::plan::Prospect;
 use althing::rules::action::Matter;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
@@ -64,7 +62,6 @@ impl Timeline<'_> {
             now: self.now,
             standings: self.standings(),
             future_versions: VersionIndex::of(self.future()),
-            stops: OpenStops::new(self.state, self.now, |vote| Prospect::of(self.state, vote)),
             successors: successors(self.state),
             described: RefCell::default(),
             reversals: reversals::by_open_vote(self.state),
@@ -74,6 +71,9 @@ impl Timeline<'_> {
         };
 
         let mut notices = Vec::new();
+        for stop in self.state.open_stops() {
+            notices.extend(notifier.open_stop(stop, reader));
+        }
         for event in events {
             match event.kind {
                 EventKind::VoteEnds(outcome) => {
@@ -90,7 +90,6 @@ impl Timeline<'_> {
                             notices.extend(notifier.outvoted(event));
                         }
                         notices.extend(notifier.returning(event));
-                        notices.extend(notifier.freeze_instead(event));
                         notices.extend(notifier.lapsed_revocations(event));
                     }
                 }
@@ -138,7 +137,6 @@ struct Notifier<'a> {
     now: Timestamp,
     standings: Standings<'a>,
     future_versions: VersionIndex<'a>,
-    stops: OpenStops<'a>,
     successors: BTreeMap<GrantId, ProposalId>,
     /// Whether a proposal describes each system. Finding that out reads all of its releases.
     described: RefCell<BTreeMap<Subject, bool>>,
@@ -269,9 +267,13 @@ impl<'a> Notifier<'a> {
             let revoked = vote.content.action.revokes();
             revoked.is_some_and(|(_, terms)| terms.subject == *subject)
                 && self.share_a_use(cause, vote)
+                && VoteState::of(self.state, vote).is_waiting()
         });
         if let Some(vote) = revocation {
-            notice.offer("Vote on the revocation", LinkStyle::Paths.proposal(vote.id));
+            // An open stop has a notice of its own.
+            if self.state.open_stop_with(vote.id).is_none() {
+                notice.offer("Vote on the revocation", LinkStyle::Paths.proposal(vote.id));
+            }
         } else if is_freeze && let Some(kind) = self.kind_with_several_versions(subject) {
             // Only one version may be at fault.
             notice.offer(

@@ -9,6 +9,7 @@ use std::sync::OnceLock;
 use self::former_names::FormerNames;
 use althing::authorization::Authorizer;
 use althing::internal::authorization::Standings;
+use althing::internal::offers::{OpenStop, OpenStops};
 use althing::internal::plan::{Future, reversals};
 use althing::plan::Prospect;
 use althing::rules::state::ProposalState;
@@ -25,6 +26,7 @@ pub struct SettledState<'a> {
     /// The authorizer, if this installation denies grants that the group's history allows.
     pub(crate) denials: Option<Authorizer>,
     future: OnceLock<Future>,
+    open_stops: OnceLock<Vec<OpenStop>>,
     reversals: OnceLock<Vec<(ProposalId, ProposalId)>>,
     former_names: OnceLock<FormerNames>,
 }
@@ -48,6 +50,7 @@ impl<'a> SettledState<'a> {
             settled: recorded.settled(at.min(until)),
             denials: None,
             future: OnceLock::new(),
+            open_stops: OnceLock::new(),
             reversals: OnceLock::new(),
             former_names: OnceLock::new(),
         }
@@ -77,6 +80,7 @@ impl<'a> SettledState<'a> {
             settled: Cow::Borrowed(settled),
             denials: None,
             future: OnceLock::new(),
+            open_stops: OnceLock::new(),
             reversals: OnceLock::new(),
             former_names: OnceLock::new(),
         }
@@ -161,6 +165,25 @@ impl<'a> SettledState<'a> {
         ids.iter().filter_map(|(vote, decision)| {
             self.proposals.get(*vote).zip(self.proposals.get(*decision))
         })
+    }
+
+    /// Takes the open stops from an installation that knows ballots which the ledger lacks.
+    #[must_use]
+    pub fn with_open_stops(mut self, stops: Vec<OpenStop>) -> Self {
+        self.open_stops = OnceLock::from(stops);
+        self
+    }
+
+    /// Each subject's open stop, the oldest first.
+    pub fn open_stops(&self) -> &[OpenStop] {
+        self.open_stops.get_or_init(|| {
+            OpenStops::new(self, self.at, |vote| Prospect::of(self, vote)).by_subject()
+        })
+    }
+
+    /// The open stop that stands for a vote. Channels show that, and not the vote.
+    pub fn open_stop_with(&self, vote: ProposalId) -> Option<&OpenStop> {
+        self.open_stops().iter().find(|stop| stop.has_vote(vote))
     }
 
     pub(crate) fn former_names(&self) -> &FormerNames {

@@ -18,4 +18,4 @@ pub use files::all_files;
 pub use plan::{Needs, afterwards, plan};
 pub use tally::{ballots, requirements};
 pub use versions::{Times, VersionTable};
-pub use votes::{open_vote, warnings};
+pub use votes::{open_stop, open_vote, warnings};

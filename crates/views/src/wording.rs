@@ -23,6 +23,7 @@ pub mod model_files;
 pub mod names;
 pub mod objections;
 pub mod offers;
+pub mod open_stop;
 pub mod owners;
 pub mod plan;
 pub(crate) mod policy;

@@ -16,7 +16,7 @@ use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
 use crate::rules::statements::hash_of;
 use crate::rules::{Command, Refusal, State};
-use crate::values::id::ProposalId;
+use crate::values::id::{NodeId, ProposalId};
 use crate::values::time::Timestamp;
 
 pub use hosting::has_own_server;
@@ -149,7 +149,8 @@ impl Hazard {
                 "the freeze {} is in force, but can't be lifted until it is in the ledger",
                 freeze.short()
             ),
-            hint: "propose this again once `althing status` shows the freeze in the ledger, which takes a running host",
+            hint: "propose this again once `althing status` shows the freeze in the ledger, which takes a running host, \
+                   and any signature that the status asks for",
         }
     }
 
@@ -166,13 +167,24 @@ impl Hazard {
         }
     }
 
-    /// The acceptance of an offered stop whose other approvals may no longer be meant.
-    pub(crate) fn stale_stop() -> Self {
-        Self::contested(
-            "this vote is left over from before the group's latest decision on its subject"
+    /// The approval of a stop whose other approvals may no longer be meant.
+    pub(crate) fn stale_stop(stop: &Action) -> Self {
+        let hint = match stop.revokes() {
+            Some(_) => "to stop it again, run `althing stop NAME --reason TEXT`",
+            None => "to freeze it again, run `althing stop NAME --freeze --reason TEXT`",
+        };
+        let message = "this vote is overtaken, because the group has decided on its subject since it was proposed";
+        Self::contested(message.to_owned(), hint)
+    }
+
+    /// A member's proposal of a stop, while as many of them wait for the host as its daily budget allows.
+    pub(crate) fn too_many_stops(member: NodeId) -> Self {
+        Self {
+            code: Refusal::BudgetSpent { node: member }.code(),
+            message: "as many of your stops are waiting for the host as it would take in a day"
                 .to_owned(),
-            "to stop it again, start a new vote, as with `althing stop SUBJECT --reason TEXT`",
-        )
+            hint: "ask another member to run the stop first, and then repeat it, because approving has no limit",
+        }
     }
 
     pub(crate) const fn contested(message: String, hint: &'static str) -> Self {

@@ -1,12 +1,11 @@
 //! What a plan says about the stops that are open across a lift. Only people can tell whether those are still wanted.
 
 use super::Planner;
-use crate::plan::dormant::is_lost;
 use crate::plan::guards::revokes_replaced_grant;
 use crate::plan::stale::{
-    is_answered_by_lift, is_left_by_lift, lift_since, opposing_vote, overlap, stop_target,
+    is_answered_by_lift, is_overtaken, lift_since, opposing_vote, overlap, stop_target,
 };
-use crate::plan::{Caution, Plan, Prospect};
+use crate::plan::{Caution, Plan};
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::Decision;
 use crate::rules::state::ProposalState;
@@ -27,11 +26,6 @@ impl Planner<'_> {
             found.push(Caution::Lifted(lift.id));
         } else if let Some(other) = opposing_vote(&self.signed, vote) {
             found.push(Caution::Opposes(other.id));
-        } else if let Some(target) = stop_target(action) {
-            let mut steps = plan.steps.iter().map(|step| plan.effective(step));
-            if steps.any(|step| matches!(step.prospect, Prospect::NeedsMore { .. })) {
-                found = self.leftovers(&target);
-            }
         }
 
         // A stop can have a step for each kind of grant.
@@ -52,17 +46,6 @@ impl Planner<'_> {
         stops.collect()
     }
 
-    /// The stops that an incomplete one would join or offer, were it not for a lift.
-    fn leftovers(&self, wanted: &FreezeTarget) -> Vec<Caution> {
-        let state = &self.signed;
-        let stops = self.open_stops_of(wanted).filter(|(stop, _)| {
-            is_left_by_lift(state, stop)
-                && state.tally(stop).approve > 0
-                && !is_lost(state, stop, self.now)
-        });
-        stops.map(|(stop, _)| Caution::Leftover(stop.id)).collect()
-    }
-
     /// The open stops that overlap with `target`, each with its own target.
     fn open_stops_of(
         &self,
@@ -70,7 +53,8 @@ impl Planner<'_> {
     ) -> impl Iterator<Item = (&ProposalState, FreezeTarget)> {
         self.signed.proposals.open().filter_map(move |vote| {
             let own = stop_target(&vote.content.action)?;
-            let is_void = revokes_replaced_grant(&self.signed, &vote.content.action);
+            let is_void = revokes_replaced_grant(&self.signed, &vote.content.action)
+                || is_overtaken(&self.signed, vote);
             (overlap(&own, target) && !is_void).then_some((vote, own))
         })
     }

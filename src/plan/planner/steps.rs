@@ -51,6 +51,9 @@ impl Planner<'_> {
         approval: Option<&Prose>,
         is_for_file: bool,
     ) -> Result<(ProposalId, PlanStep), PlanError> {
+        if draft.action.is_stop() && !is_for_file {
+            self.check_room_for_stop()?;
+        }
         let signed = imagined(draft.clone().into_proposal(
             self.member,
             self.ledger.ledger,
@@ -88,6 +91,19 @@ impl Planner<'_> {
             approval: approval.cloned(),
         });
         Ok((id, step))
+    }
+
+    /// The peers would refuse a further stop, and the member must not take it for delivered.
+    fn check_room_for_stop(&self) -> Result<(), Hazard> {
+        let planned = self
+            .imagined
+            .iter()
+            .filter_map(|id| self.signed.proposals.get(*id));
+        let stops = planned.filter(|vote| vote.content.action.is_stop());
+        if stops.count() >= self.stops.room_for(self.member) {
+            return Err(Hazard::too_many_stops(self.member));
+        }
+        Ok(())
     }
 
     /// The rules say "not frozen" also if the freeze is pending, or is the freeze of everything.

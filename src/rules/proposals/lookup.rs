@@ -12,7 +12,7 @@ use crate::rules::statements::Proposal;
 use crate::values::artifact_scope::{CITATIONS, MODEL_FILES, TOKEN_NAME};
 use crate::values::digest::Digest;
 use crate::values::id::{ProposalId, Subject};
-use crate::values::time::Timestamp;
+use crate::values::time::{Seconds, Timestamp};
 
 /// The first eight bytes of the hash of a property, such as a proposal's subject. Tags can collide, so a lookup must
 /// filter what it finds.
@@ -312,6 +312,28 @@ impl Proposals {
         read.take_while(move |(_, vote)| vote.ended.as_ref().is_some_and(|end| is_recent(end.at)))
             .filter(|(place, _)| self.stops.contains(place))
             .map(|(_, vote)| vote)
+    }
+
+    /// The freezes and revocations that have not passed, and were opened less than `age` before `now`. No other vote is
+    /// read, except one earlier stop of each kind.
+    pub fn unpassed_stops(
+        &self,
+        age: Seconds,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &ProposalState> {
+        let kinds = ProposalKind::ALL.iter();
+        let stops = kinds.filter(|kind| matches!(kind.matter(), Matter::Brake | Matter::Recall));
+        stops.flat_map(move |kind| {
+            let tag = tag("kind", kind.name());
+            let entries = self.tags.before((tag, usize::MAX));
+            let places =
+                entries.map_while(move |((other, place), ())| (*other == tag).then_some(*place));
+            places
+                .filter(|place| !self.stops.contains(place))
+                .filter_map(|place| self.at(place))
+                .take_while(move |vote| now < vote.opened_at.saturating_add(age))
+                .filter(move |vote| vote.content.action.kind() == *kind)
+        })
     }
 
     /// The freezes and revocations that have passed, the last proposed first.

@@ -118,7 +118,7 @@ impl<'a> Agenda<'a> {
         })
     }
 
-    /// The notices in JSON. A program takes `vote_open` as a request to vote, which a stop from before a lift is not.
+    /// The notices in JSON. A program takes `vote_open` as a request to vote, which a revocation from before a lift is not.
     pub fn for_programs(&self) -> impl Iterator<Item = &'a Notice> {
         let notices = self.notices().map(|(notice, _)| notice);
         notices.filter(|notice| !is_leftover(notice))

@@ -112,7 +112,13 @@ impl Status<'_> {
         alerts.extend(own.abandoned_database.iter().map(Alert::AbandonedDatabase));
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
-        alerts.extend(self.pending_stops.iter().map(Alert::PendingStop));
+        for stop in &self.pending_stops {
+            // An open stop has one notice for all of its votes.
+            let state = &self.situation.state;
+            if state.open_stop_with(stop.progress.proposal).is_none() {
+                alerts.push(Alert::PendingStop(stop));
+            }
+        }
         if self.awaits_time {
             alerts.push(Alert::AwaitsTime);
         }
@@ -321,7 +327,10 @@ impl<'a> Alert<'a> {
             Self::Unjudged(found) => found.name == subject.as_str(),
             Self::Notice(notice) => match &notice.subject {
                 Some(about) => about == subject,
-                None => matches!(notice.topic, Topic::Frozen | Topic::FreezeEnding),
+                None => matches!(
+                    notice.topic,
+                    Topic::Stop | Topic::Frozen | Topic::FreezeEnding
+                ),
             },
 
             Self::SilentMachine

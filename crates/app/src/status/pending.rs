@@ -7,7 +7,6 @@ use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
 use althing::{Command, ProposalKind, Subject};
 use althing_hosting::{Node, NodeReport, StopProgress, StopState};
-use althing_views::model::plain_stop;
 use althing_views::wording::names::Names;
 use althing_views::wording::reasons;
 
@@ -17,9 +16,6 @@ pub struct PendingStop {
     pub progress: StopProgress,
     /// Who asked for it and why, unless its statements could not be stored here.
     pub vote: Option<VoteBrief>,
-    /// True for each of the two open votes of a plain stop.
-    #[serde(skip)]
-    pub is_plain_stop: bool,
 }
 
 impl PendingStop {
@@ -30,25 +26,12 @@ impl PendingStop {
 
         // Unlike the ledger's state, the signing state includes the stops that peers proposed while the host was down.
         // If the ledger can't be read, the stops are still listed, but without their votes.
-        let now = node.ledger().now();
-        let state = node.signing_state(now).ok();
-
-        let mut stops = Vec::new();
-        for progress in &report.pending_stops {
-            let mut stop = Self {
-                progress: progress.clone(),
-                vote: None,
-                is_plain_stop: false,
-            };
-            if let Some(state) = &state
-                && let Some(vote) = state.proposals.get(progress.proposal)
-            {
-                stop.vote = Some(VoteBrief::of(vote));
-                stop.is_plain_stop = plain_stop::subject_of(state, vote, now).is_some();
-            }
-            stops.push(stop);
-        }
-        stops
+        let state = node.signing_state(node.ledger().now()).ok();
+        let vote_of = |id| Some(VoteBrief::of(state.as_ref()?.proposals.get(id)?));
+        Vec::from_iter(report.pending_stops.iter().map(|progress| Self {
+            progress: progress.clone(),
+            vote: vote_of(progress.proposal),
+        }))
     }
 
     pub fn covers(&self, subject: &Subject) -> bool {
@@ -60,11 +43,11 @@ impl PendingStop {
         self.progress.state == StopState::Pending && self.progress.remaining_grants.is_empty()
     }
 
-    /// Whether this stop is ahead of the ledger's record of `vote`: it has further ballots on that vote, or it is an
-    /// identical stop that is already in force.
+    /// Whether this stop is ahead of the ledger's record of `vote`: it has further ballots on that vote, or it is
+    /// already in force and does as much.
     pub(crate) fn is_ahead_of(&self, vote: &ProposalState) -> bool {
         let action = &vote.content.action;
-        let is_twin = action.kind() == self.progress.kind
+        let is_twin = [self.progress.kind, ProposalKind::EmergencyFreeze].contains(&action.kind())
             && action.subject().as_ref() == Some(&self.progress.subject);
         vote.ended.is_none() && (vote.id == self.progress.proposal || is_twin && self.is_in_force())
     }

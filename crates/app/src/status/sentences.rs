@@ -12,12 +12,13 @@ use althing::{Command, NodeId, State};
 use althing_hosting::SentStatement;
 use althing_hosting::internal::{ConfirmedStop, HostAbsence, OtherMachine, WaitingWrapper};
 use althing_views::layout::{argument, shell_word, time};
+use althing_views::model::notices::Notice;
 use althing_views::text::plural;
 use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
-use althing_views::wording::{answers, findings, mail_subjects, members, owners, words};
+use althing_views::wording::{answers, findings, mail_subjects, members, open_stop, owners, words};
 
 /// The most characters of members' names in the subject line of a mail.
 const PLACE_CHARS: usize = 24;
@@ -118,6 +119,9 @@ impl Alert<'_> {
                 .chain(work.sharing_advice())
                 .collect(),
             Self::RevokedWork(work) => vec![work.dismissal(state)],
+            Self::Notice(Notice {
+                stop: Some(stop), ..
+            }) => vec![open_stop::advice(state, stop)],
             Self::OutageElsewhere(work) | Self::WorkEnding(work) => {
                 let advice = work.remedy(state).into_iter();
                 advice.chain(work.sharing_advice()).collect()

@@ -80,9 +80,12 @@ impl Status<'_> {
         agenda.retain(|alert| alert.concerns(subject, &holders));
 
         let mut details = AlertDetails::default();
+        let pending = self.pending_stops.iter();
+        details
+            .pending_stops
+            .extend(pending.filter(|stop| holders.iter().any(|it| stop.covers(it))));
         for item in agenda.attention() {
             match item.alert {
-                Alert::PendingStop(stop) => details.pending_stops.push(stop),
                 Alert::Blocked(block) => details.blocks.push(block),
                 Alert::NotSwitchedOff(stop) => details.not_switched_off.push(stop),
                 Alert::StillRunning(stop) => details.unfinished_stops.push(stop.clone()),

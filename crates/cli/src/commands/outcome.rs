@@ -195,5 +195,9 @@ fn allowed(state: &State, vote: &ProposalState, kind: GrantKind, terms: &GrantTe
     limits.extend(end_of(state, grant).map(|end| format!(" until {}", layout::time(end))));
 
     let name = layout::name(state, &terms.subject);
-    format!("{name} may {}{}.", verb(kind), limits.join(","))
+    let allowed = format!("{name} may {}{}.", verb(kind), limits.join(","));
+    if state.grants.is_frozen(&terms.subject, state.now) {
+        return format!("It is still frozen. After the freeze, {allowed}");
+    }
+    allowed
 }

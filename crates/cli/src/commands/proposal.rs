@@ -23,6 +23,7 @@ use althing_views::View;
 use althing_views::layout::{self, Column, Table, Text, dim};
 use althing_views::model::outcome::Outcome;
 use althing_views::model::stopped_work::{StoppedWork, WorkInUse as _};
+use althing_views::model::vote_state::VoteState;
 use althing_views::moment::MomentViews as _;
 use althing_views::proposals::{ProposalList, ProposalSummary, ProposalView};
 use althing_views::terminal::{self, Detail, quotes};
@@ -103,9 +104,14 @@ fn add_rows(table: &mut Table, state: &SettledState<'_>, summaries: &[ProposalSu
         let Some(vote) = state.proposals.get(summary.proposal_id) else {
             continue;
         };
+        let status = if vote.content.action.is_stop() && VoteState::of(state, vote).is_overtaken() {
+            "overtaken"
+        } else {
+            Outcome::of_summary(summary).name()
+        };
         table.row([
             dim(&layout::id(state, vote.id)),
-            Outcome::of_summary(summary).name().to_owned(),
+            status.to_owned(),
             format!("{}/{}", summary.approve_weight, summary.total_weight),
             summary.reject_weight.to_string(),
             terminal::named_effect_of(&names, vote, Detail::Brief),

@@ -10,11 +10,16 @@ use crate::exit::{ExitReason, help};
 use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::CliSession;
+use althing::State;
+use althing::internal::plan::check_approval;
+use althing::internal::stale::{is_overtaken, stop_target};
 use althing::plan::Intent;
 use althing::rules::kind::Decision;
+use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
 use althing_hosting::internal::Plans;
 use althing_views::layout::{self, escaped};
+use althing_views::wording::open_stop;
 
 /// Arguments of `vote`.
 #[derive(Debug, Args)]
@@ -68,6 +73,9 @@ pub fn run(
     let has_explained = Once::new();
     vote.signing.run(session, output, &|state| {
         let proposal = resolve::proposal_to_vote_on(state, &vote.proposal, &kept)?;
+        if vote.decision == Decision::Approve {
+            refuse_overtaken(state, proposal)?;
+        }
         let is_by_name = state
             .proposals
             .with_id_prefix(&vote.proposal)
@@ -90,5 +98,17 @@ pub fn run(
         // Only a vote that has passed takes late ballots, so a late approval gets what it asks for.
         intent.needs_open_vote = is_by_name && vote.decision != Decision::Approve;
         Ok(intent)
+    })
+}
+
+/// Gives the planner's refusal of an overtaken vote a command that can be pasted.
+fn refuse_overtaken(state: &State, vote: &ProposalState) -> Result<(), CliError> {
+    let action = &vote.content.action;
+    let (true, Some(target)) = (is_overtaken(state, vote), stop_target(action)) else {
+        return Ok(());
+    };
+    let command = open_stop::command(state, &target, action.revokes().is_none());
+    check_approval(state, vote).map_err(|refusal| {
+        CliError::from(refusal).hint(format!("to stop it again, run `{command}`"))
     })
 }

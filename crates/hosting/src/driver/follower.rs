@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::relay;
 use crate::error::CopyError;
 use crate::node::{HEARTBEAT, Node, NodeError, SyncOptions};
-use crate::protocol::stops::split_approvers;
+use crate::protocol::stops::StopState;
 use crate::protocol::timers::head_start;
 use crate::store::statements::dropped_statements;
 use crate::threads::{StopSignal, Threads};
@@ -193,14 +193,13 @@ fn problems(node: &Node, outcome: &Result<Option<NodeError>, NodeError>) -> Vec<
     ) {
         problems.extend(dropped.iter().map(|dropped| dropped.describe(&view.state)));
     }
-    // A node keeps no voting key, so it can't sign the twin by itself.
-    if let Some(view) = node.ledger().last_view() {
-        for member in split_approvers(&view.state, node.ledger().now()) {
-            problems.push(format!(
-                "a stop is not in force, because its approvals are split between identical votes: {} has to repeat it",
-                view.state.members.name_of(member)
-            ));
-        }
+    // A node keeps no voting key, so it can't give the missing signatures by itself.
+    if node.authorizer().is_ok_and(|it| !it.pending().is_empty())
+        && let Ok(report) = node.report()
+    {
+        let stops = report.pending_stops.iter();
+        let unrecordable = stops.filter(|stop| stop.state == StopState::Unrecordable);
+        problems.extend(unrecordable.map(|stop| format!("{}: {stop}", stop.subject)));
     }
     problems
 }

@@ -88,10 +88,18 @@ struct SharedStop {
     hash: Digest,
     proposer: NodeId,
     created_at: Timestamp,
-    /// True if it is complete and has not ended.
+    /// True if it is complete and has not ended, or is part of a sum.
     is_urgent: bool,
     is_complete: bool,
+    is_summed: bool,
     unrecorded: Vec<Command>,
+}
+
+impl SharedStop {
+    /// Returns whether its approvals have been enough, alone or with those of its twins.
+    const fn has_decided(&self) -> bool {
+        self.is_complete || self.is_summed
+    }
 }
 
 /// The stops for one peer, each with its statements.
@@ -114,14 +122,15 @@ impl SharedStops {
                 hash: stop.hash,
                 proposer: stop.proposal.proposer,
                 created_at: stop.proposal.created_at,
-                is_urgent: stop.is_in_force,
+                is_urgent: stop.is_in_force || stop.is_summed,
                 is_complete: stop.is_complete(),
+                is_summed: stop.is_summed,
                 unrecorded: stop.statements,
             });
         }
 
         let all = || stops.iter().flat_map(|stop| &stop.unrecorded);
-        let complete = stops.iter().filter(|stop| stop.is_complete);
+        let complete = stops.iter().filter(|stop| stop.has_decided());
         Self {
             ids: all().map(id_of).collect(),
             tag: tag_of(all()),
@@ -153,7 +162,7 @@ impl SharedStops {
         state: &State,
         recorded: impl Fn(&ProposalState) -> Vec<Command>,
     ) -> Vec<Command> {
-        let mut complete = Vec::from_iter(self.stops.iter().filter(|stop| stop.is_complete));
+        let mut complete = Vec::from_iter(self.stops.iter().filter(|stop| stop.has_decided()));
         complete.sort_by_key(|stop| !stop.is_urgent);
 
         let mut statements = Vec::new();
@@ -191,6 +200,7 @@ impl SharedStops {
                     created_at: vote.content.created_at,
                     is_urgent: has_passed,
                     is_complete: has_passed,
+                    is_summed: false,
                     unrecorded: Vec::new(),
                 });
             }

@@ -9,23 +9,19 @@
 //! - three days pass after the ledger closed the vote, or after a stop arrived complete that had lapsed here;
 //! - the operator dismisses it.
 //!
-//! [`pool`] holds the statements and verdicts, [`count`] counts the approvals, and [`judged`] works out whether each
-//! stop denies now and can still be recorded.
+//! [`pool`] holds the statements and verdicts, [`count`] counts the approvals, [`sums`] adds up those of identical stops,
+//! and [`judged`] works out whether each stop denies now and can still be recorded.
 
 mod count;
-mod joining;
 mod judged;
 mod planning;
 mod pool;
 mod progress;
 mod stored;
+mod sums;
 
-pub use joining::open_stop;
-#[cfg(test)]
-pub(crate) use joining::stop_to_join;
-pub(crate) use joining::{freeze_to_sign, split_approvers, stops_to_sign, unsigned_twins};
 pub(crate) use judged::{JudgedStop, Obstacle};
 pub(crate) use planning::KnownStops;
-pub(crate) use pool::Pool;
+pub(crate) use pool::{Pool, ledger_has_stops};
 pub use progress::{StopProgress, StopState};
 pub(crate) use progress::{progress_of, progress_of_all};

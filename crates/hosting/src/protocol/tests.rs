@@ -11,6 +11,7 @@ mod advice;
 mod budget;
 mod oracle;
 mod steps;
+mod twins;
 mod world;
 
 use althing::Decision;

@@ -13,12 +13,10 @@ use parking_lot::Mutex;
 use super::statements::{StatementFiles, dropped_statements, sent};
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::Queue;
-use crate::protocol::statements::open_stops;
-use crate::protocol::stops::Pool;
+use crate::protocol::stops::{Pool, ledger_has_stops};
 use crate::store::place::Lock;
 use althing::authorization::Installation;
 use althing::internal::files;
-use althing::internal::guards::overtaken_revocations;
 use althing::internal::side_files::{DROPPED, OUTBOX, OUTBOX_TERM, PENDING_STOPS, REPLICA_LOCK};
 use althing::{Command, State};
 
@@ -110,8 +108,8 @@ impl<'a> StoredQueue<'a> {
 
         set_unsaved(self.dir, Some(pool));
         // Any member can sign an incomplete stop, so one of those must not make an installation unavailable.
-        let is_stored = |hash| self.stored_stops.complete().any(|stored| stored == hash);
-        if !was_unstored && !pool.complete().all(is_stored) {
+        let is_stored = |hash| self.stored_stops.decided().any(|stored| stored == hash);
+        if !was_unstored && !pool.decided().all(is_stored) {
             local.set_unstored_stop(true);
         }
     }
@@ -190,9 +188,9 @@ pub(crate) fn deny_new_stops(
     change: &dyn Fn(&mut Queue),
 ) -> Option<Pool> {
     let mut queue = load(dir);
-    let known = Vec::from_iter(queue.stops.complete().copied());
+    let known = Vec::from_iter(queue.stops.decided().copied());
     change(&mut queue);
-    if queue.stops.complete().all(|hash| known.contains(hash)) {
+    if queue.stops.decided().all(|hash| known.contains(hash)) {
         return None;
     }
 
@@ -205,8 +203,7 @@ pub(crate) fn deny_new_stops(
 pub(crate) fn has_stops(dir: &Path, state: &State) -> bool {
     PENDING_STOPS.exists(dir)
         || has_unsaved(dir)
-        || open_stops(state).next().is_some()
-        || overtaken_revocations(state).next().is_some()
+        || ledger_has_stops(state)
         || Installation::at(dir).has_unstored_stop()
 }
 

@@ -89,8 +89,14 @@ pub(super) fn timeline(source: &PageSource<'_>, parameters: &mut Parameters) -> 
 pub(super) fn proposals(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let status = parameters.take("status")?;
     let from = parameters.take::<usize>("from")?.unwrap_or(0);
-    let statuses = Vec::from_iter(source.state.proposals.iter().map(|it| it.status));
-    let all = decisions::select(&source.state, status);
+    let state = &source.state;
+    let listed = state
+        .proposals
+        .iter()
+        .filter(|vote| decisions::has_row(state, vote));
+    let statuses = Vec::from_iter(listed.map(|vote| vote.status));
+    let mut all = decisions::select(state, status);
+    all.retain(|vote| decisions::has_row(state, vote));
 
     let from = from.min(all.len());
     let shown = &all[from..all.len().min(from + ROWS)];

@@ -454,7 +454,7 @@ async fn with_source(
         let signer = service
             .signs_for(&view.state)
             .filter(|_| person.member.is_none() && person.secretary.is_none());
-        let is_reader = client.may_sign && (client.login.is_some() || person.is_from_proxy);
+        let is_reader = client.may_sign;
         let mut source = PageSource {
             asker: &it,
             files: &service.files,

@@ -20,11 +20,10 @@ use althing::internal::stale::{is_stale, stop_target};
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::{Intent, Plan};
 use althing::rules::action::FreezeTarget;
-use althing::rules::state::ProposalState;
 use althing::values::label::Prose;
-use althing::{Action, Decision, ProposalKind, State, Subject, SubjectName, Timestamp};
+use althing::{Decision, ProposalKind, State, Subject, SubjectName, Timestamp};
 use althing_hosting::StopState;
-use althing_hosting::internal::{Plans, open_stop};
+use althing_hosting::internal::Plans;
 use althing_views::SettledState;
 use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
@@ -45,12 +44,15 @@ fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
         .map_err(|error| bad("subject", error.problem))
 }
 
-/// The pending stops of one subject, or all of them.
+/// The pending stops of one subject, or all of them. The votes behind an open stop are left to its notice.
 pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>) -> Markup {
-    let stops = source
-        .pending_stops
-        .iter()
-        .filter(|stop| subject.is_none_or(|subject| stop.covers(subject)));
+    let stops = source.pending_stops.iter().filter(|stop| {
+        subject.is_none_or(|subject| stop.covers(subject))
+            && source
+                .state
+                .open_stop_with(stop.progress.proposal)
+                .is_none()
+    });
     let stops = stops.map(|stop| markup::PendingStopCard {
         vote: stop.progress.proposal,
         subject: stop
@@ -61,7 +63,6 @@ pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>
             .filter(|_| stop.progress.subject != "*"),
         is_freeze: stop.progress.kind == ProposalKind::EmergencyFreeze,
         is_collecting: stop.progress.state == StopState::Collecting,
-        is_plain_stop: stop.is_plain_stop,
         progress: stop.sentence(&source.names),
     });
     markup::pending_notices(&source.names, &Vec::from_iter(stops))
@@ -85,7 +86,8 @@ pub(super) fn offers(
     });
     let wanted = Vec::from_iter(own.map(|vote| vote.content.action.clone()));
 
-    let others = Plans::of(node).other_stops(member, &wanted)?;
+    let mut others = Plans::of(node).other_stops(member, &wanted)?;
+    others.retain(|other| source.state.open_stop_with(other.proposal).is_none());
     let rows = others.iter().filter_map(|other| {
         let vote = state.proposals.get(other.proposal)?;
         Some(markup::offer(&state, &source.names, vote, other.decides))
@@ -108,28 +110,13 @@ pub(super) fn pending_vote(source: &PageSource<'_>, id: &str) -> Content {
         }
         _ => Markup::default(),
     };
+    let form = markup::around_ballot(&source.state, vote, source.member, form);
     let body = markup::pending_vote(&card, &form);
     Ok(PageContent::titled(
         "A vote that is not in the ledger yet",
         NavItem::Proposals,
         body,
     ))
-}
-
-/// Notices about the progress of a subject's stops, whether or not the ledger has recorded them.
-pub(super) fn notices(source: &PageSource<'_>, subject: &Subject) -> Markup {
-    let state = &source.state;
-    // The form refuses a subject that the group has never approved.
-    let open = draft(state, subject)
-        .ok()
-        .and_then(|draft| open_stop(state, &draft.action, None));
-    let open = open.filter(|open| {
-        source.unrecorded(open.id).is_none() && !state.grants.is_frozen(subject, state.at)
-    });
-    parts::join([
-        pending_notices(source, Some(subject)),
-        markup::open_freeze(state, &source.names, open),
-    ])
 }
 
 /// What a member has chosen on the Stop page.
@@ -203,15 +190,6 @@ fn name_of(subject: &Subject) -> Result<SubjectName, HttpError> {
     name.map_err(|error| bad("subject", error.to_string()))
 }
 
-/// What a plan approves, each with its open vote.
-fn votes<'a>(plan: &Plan, state: &'a State) -> Vec<(Action, Option<&'a ProposalState>)> {
-    Vec::from_iter(plan.steps.iter().map(|step| {
-        let vote = step.vote.as_ref();
-        let open = vote.and_then(|vote| state.proposals.get(vote.proposal));
-        (step.action.clone(), open)
-    }))
-}
-
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
     let Some(subject) = parameters.take::<Subject>("subject")? else {
         return Ok(PageContent::titled(
@@ -235,31 +213,12 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     };
     let intent = intent(state, state.at, &subject, choice, Prose::default())?;
     let plan = source.plan(&intent).and_then(Result::ok);
-    let votes = match plan.clone().or_else(|| source.plan_of_anyone(&intent)) {
-        Some(plan) => votes(&plan, state),
+    let actions = match plan.clone().or_else(|| source.plan_of_anyone(&intent)) {
+        Some(plan) => Vec::from_iter(plan.steps.into_iter().map(|step| step.action)),
         // Nobody can sign, but an operator can still block it.
-        None => vec![(draft(state, &subject)?.action, None)],
+        None => vec![draft(state, &subject)?.action],
     };
-    let card = |open: &ProposalState| {
-        // Stopping the work is what the reader has come for, and it is urgent.
-        let card = Card::of(state, &source.names, open, &LedgerOnly)
-            .with_status(source.unrecorded(open.id));
-        match source.state.proposals.get(open.id) {
-            Some(_) => card,
-            None => card.linking_to(link("/authorizations", &subject)),
-        }
-    };
-
-    // Skip an open vote's own pending stop while it is collecting approvals, because the vote's card shows that.
-    let has_card = |id| {
-        votes
-            .iter()
-            .any(|(_, open)| open.is_some_and(|it| it.id == id))
-    };
-    let mut news = source.pending_stops.iter().filter(|stop| {
-        stop.progress.state != StopState::Collecting || !has_card(stop.progress.proposal)
-    });
-    let has_news = news.any(|stop| stop.covers(&subject));
+    let is_signed = |plan: &Plan| plan.steps.iter().all(|step| step.draft.is_none());
 
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = source.signing();
@@ -268,10 +227,8 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     let form = markup::StopForm {
         subject: &subject,
         is_freeze_only,
-        votes: Vec::from_iter(votes.into_iter().map(|(action, open)| markup::StopVote {
-            action,
-            card: open.map(card),
-        })),
+        actions,
+        has_signed: plan.as_ref().is_some_and(is_signed),
         plan: plan
             .map(|plan| WordedPlan::of(&plan, state, &source.names, &LedgerOnly))
             .map(|plan| parts::join([if_approved(&plan), changes(&source.names, &plan)]))
@@ -279,11 +236,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         is_blocked: is_blocked(source, &subject),
         signing,
     };
-    let news = has_news.then(|| pending_notices(source, Some(&subject)));
     let body = parts::join([
         offers(source, Some(&FreezeTarget::Subject(subject.clone())))?,
-        news.unwrap_or_default(),
-        markup::page(state, &source.names, &form),
+        pending_notices(source, Some(&subject)),
+        markup::page(&source.state, &source.names, &form),
     ]);
     Ok(PageContent::titled(
         format!("Stop {}", source.names.system(subject.as_str())),

@@ -149,7 +149,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         unenforced: &unenforced,
         switch_offs: source.switch_offs(state.proposals.about(subject.as_str())),
         still_running: still_running(source, &stops),
-        stops: stop::notices(source, &subject),
+        stops: stop::pending_notices(source, Some(&subject)),
         confirmations: confirmations(source, &versions, only, &stops, &by_hand),
     };
     let name = page.title();

@@ -35,7 +35,7 @@ use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::voting as markup;
 use althing_views::pages::card::{self, Card};
 use althing_views::pages::decision::{self, Extras};
-use althing_views::pages::{LinkStyle, NavItem, parts};
+use althing_views::pages::{LinkStyle, NavItem, agenda, board, parts};
 use althing_views::wording::vocabulary::Vocabulary;
 use althing_views::wording::warnings::Warnings;
 
@@ -94,7 +94,7 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
             stop.passed,
             markup::after_failure(state, &source.names, proposal, &card),
         ]),
-        ballot,
+        ballot: board::stop::around_ballot(state, proposal, source.member, ballot),
         proof: stop.proof,
         details: parts::join([stop.details, if_approved.changes]),
         system_link: markup::system_link(state, &proposal.content.action),
@@ -215,10 +215,16 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     );
     let status = Status::of(source, inquiry)?;
     let mut waiting = Vec::new();
+    let mut stops = Vec::new();
     for list in status.agenda().lists() {
         for item in list.items {
-            if let (Section::YourVotes, Alert::Notice(notice)) = (list.section, item.alert) {
+            let Alert::Notice(notice) = item.alert else {
+                continue;
+            };
+            if list.section == Section::YourVotes {
                 waiting.extend(state.proposals.get(notice.proposal_id));
+            } else if notice.stop.is_some() && notice.concerns(member) {
+                stops.push(agenda::alarm(state, &source.names, notice));
             }
         }
     }
@@ -239,7 +245,14 @@ pub(super) fn review(source: &PageSource<'_>, parameters: &mut Parameters) -> Co
     }
 
     let next = from.saturating_add(cards.len());
-    let body = markup::review(&source.signing(), &cards, has_bulk, next, waiting.len());
+    let body = markup::review(
+        &source.signing(),
+        &stops,
+        &cards,
+        has_bulk,
+        next,
+        waiting.len(),
+    );
     Ok(PageContent::titled(
         "Waiting for your vote",
         NavItem::Proposals,

@@ -9,6 +9,7 @@ use serde::{Serialize, Serializer};
 
 use super::sections::{Section, Urgency};
 use super::timeline::{TimelineEvent, system_of};
+use althing::internal::offers::OpenStop;
 use althing::values::time::Seconds;
 use althing::{GrantId, NodeId, ProposalId, State, Subject, Timestamp};
 
@@ -22,8 +23,8 @@ pub(crate) const OBJECTION: &str = "objection:";
 /// What a notice is about, the most urgent first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Topic {
-    /// A freeze would stop a system whose revocation still lacks approvals.
-    FreezeInstead,
+    /// Some members have approved a stop, and it waits for others.
+    Stop,
     /// A revocation lapsed although nobody objected, and the system may still run.
     RevocationUnopposed,
     /// An open vote would undo a decision, such as by allowing a revoked system or a replaced version again.
@@ -53,7 +54,8 @@ impl Topic {
     /// Its name in JSON and in webhooks, and its heading.
     const fn words(self) -> (&'static str, &'static str) {
         match self {
-            Self::FreezeInstead => ("freeze_instead", "A freeze would stop it sooner"),
+            // To programs, it is a request to vote like any other.
+            Self::Stop => ("vote_open", "A stop is waiting"),
             Self::Returning => ("revoked_returning", "One vote undoes another"),
             Self::RevocationUnopposed => ("revocation_unopposed", "Not revoked for lack of votes"),
             Self::RevocationLapsed => ("revocation_lapsed", "Free to vote again"),
@@ -91,7 +93,7 @@ impl Topic {
 
     const fn section(self) -> Section {
         match self {
-            Self::FreezeInstead | Self::RevocationUnopposed | Self::Returning | Self::Outage => {
+            Self::Stop | Self::RevocationUnopposed | Self::Returning | Self::Outage => {
                 Section::Attention
             }
             Self::FreezeEnding | Self::Frozen | Self::FreezeEnded | Self::ReviewFailed => {
@@ -151,6 +153,9 @@ pub struct Notice {
     pub detail: String,
     /// Whether it is about a version that was not seen running at this installation. It may still run elsewhere.
     pub is_spare: bool,
+    /// The open stop that it is about. `proposal_id` is then only one of its votes.
+    #[serde(skip)]
+    pub stop: Option<OpenStop>,
     #[serde(skip)]
     pub remedies: Vec<RemedyPage>,
     /// What `at` is, such as "ends".
@@ -211,7 +216,7 @@ impl Notice {
         }
     }
 
-    fn bare(
+    pub(crate) fn bare(
         topic: Topic,
         label: &'static str,
         id: ProposalId,
@@ -227,6 +232,7 @@ impl Notice {
             headline,
             detail: String::new(),
             is_spare: false,
+            stop: None,
             remedies: Vec::new(),
             label,
             is_overdue: false,
@@ -288,10 +294,7 @@ impl Notice {
 
     /// Whether a list shows it to this reader. Advice for some members is left out for the others.
     pub(crate) fn is_shown_to(&self, member: Option<NodeId>) -> bool {
-        let is_advice = matches!(
-            self.topic,
-            Topic::FreezeInstead | Topic::ProposeAgain | Topic::RevocationLapsed
-        ) || self.section == Section::LeftByLift;
+        let is_advice = matches!(self.topic, Topic::ProposeAgain | Topic::RevocationLapsed);
         !is_advice || member.is_none_or(|member| self.concerns(member))
     }
 }
@@ -310,7 +313,7 @@ pub fn unsent<'a>(notices: &[&'a Notice], sent: Option<&BTreeSet<String>>) -> Ve
         let found = new.iter().filter(|notice| topics.contains(&notice.topic));
         BTreeSet::from_iter(found.map(|notice| notice.proposal_id))
     };
-    let opened = proposals_with(&[Topic::Vote]);
+    let opened = proposals_with(&[Topic::Vote, Topic::Stop]);
     let alarms = proposals_with(&[Topic::Frozen, Topic::FreezeEnding, Topic::ReviewFailed]);
 
     new.retain(|notice| match notice.topic {

@@ -57,9 +57,9 @@ impl SystemStatus {
         }
     }
 
-    /// Whether a freeze would change anything.
+    /// Whether a stop would change anything. That of a frozen system makes the freeze last.
     pub fn can_be_stopped(self) -> bool {
-        self <= Self::Suspended && self != Self::Frozen
+        self <= Self::Suspended
     }
 }
 

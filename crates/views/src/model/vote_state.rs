@@ -10,7 +10,7 @@ use althing::internal::dormant::{is_abandoned, is_dormant, is_moot_stop};
 use althing::internal::guards::{Hazard, is_defeated};
 use althing::internal::outgrown::is_outgrown;
 use althing::internal::plan::check_approval;
-use althing::internal::stale::is_left_by_lift;
+use althing::internal::stale::{is_left_by_lift, is_overtaken};
 use althing::plan::Prospect;
 use althing::rules::state::ProposalState;
 
@@ -18,9 +18,11 @@ use althing::rules::state::ProposalState;
 pub enum VoteState {
     /// Members are asked to vote. That includes a stop which some member wants, even if others have rejected it.
     Waiting,
-    /// A stop that a lift has left open. Nobody is asked to approve it, but members may still want to.
+    /// The revocation of one grant that a lift has left open. Nobody is asked to approve it, but members may still want to.
     LeftByLift,
-    /// A stop on which the group has decided since it was proposed.
+    /// A stop that nobody may approve, because the group has revoked its subject or lifted its freeze since.
+    Overtaken,
+    /// Any other stop on which the group has decided since it was proposed.
     DecidedSince,
     /// A revocation of what is revoked already.
     NothingToRevoke,
@@ -50,6 +52,9 @@ impl VoteState {
             return Self::Ended;
         }
 
+        if is_overtaken(state, vote) {
+            return Self::Overtaken;
+        }
         if revokes_nothing(state, vote) {
             return Self::NothingToRevoke;
         }
@@ -88,6 +93,10 @@ impl VoteState {
 
     pub const fn is_waiting(&self) -> bool {
         matches!(self, Self::Waiting)
+    }
+
+    pub const fn is_overtaken(&self) -> bool {
+        matches!(self, Self::Overtaken)
     }
 
     pub(crate) const fn is_rejected(&self) -> bool {

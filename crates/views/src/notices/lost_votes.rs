@@ -64,7 +64,10 @@ impl Notifier<'_> {
         });
         let is_answered = matches!(
             VoteState::of(state, vote),
-            VoteState::LeftByLift | VoteState::DecidedSince | VoteState::NothingToRevoke
+            VoteState::LeftByLift
+                | VoteState::Overtaken
+                | VoteState::DecidedSince
+                | VoteState::NothingToRevoke
         );
         is_done || is_version_gone || is_repeated || is_answered
     }

@@ -11,18 +11,20 @@ use crate::model::voters::awaited;
 use crate::wording::progress::{self, OUTGROWN};
 use crate::wording::reasons;
 use crate::wording::words::{self, listed};
-use althing::NodeId;
 use althing::authorization::VoteBrief;
 use althing::internal::dormant::is_abandoned;
 use althing::internal::outgrown;
-use althing::internal::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
+use althing::{NodeId, Timestamp};
 
 impl Notifier<'_> {
     pub(super) fn open_vote(&self, event: &TimelineEvent<'_>) -> Vec<Notice> {
         let state = self.state;
         let vote = event.proposal;
+        if state.open_stop_with(vote.id).is_some() {
+            return Vec::new();
+        }
         let is_listed = match VoteState::of(state, vote) {
             VoteState::Waiting => true,
             VoteState::LeftByLift => return vec![self.left_by_lift(event)],
@@ -32,7 +34,10 @@ impl Notifier<'_> {
                 return Vec::new();
             }
             VoteState::Abandoned | VoteState::Lost(_) => self.awaits_correction(vote),
-            VoteState::DecidedSince | VoteState::NothingToRevoke | VoteState::Ended => {
+            VoteState::Overtaken
+            | VoteState::DecidedSince
+            | VoteState::NothingToRevoke
+            | VoteState::Ended => {
                 return Vec::new();
             }
         };
@@ -90,16 +95,11 @@ impl Notifier<'_> {
         notice
     }
 
-    /// Only its proposer is shown such a stop, unless it is for a single grant: that may be a faulty version, which the
-    /// lift has allowed again.
+    /// The grant may be a faulty version, which the lift has allowed again.
     fn left_by_lift(&self, event: &TimelineEvent<'_>) -> Notice {
-        let content = &event.proposal.content;
         let mut notice = self.about_vote(event);
         notice.section = Section::LeftByLift;
         notice.urgency = Urgency::Information;
-        if !is_for_one_grant(&content.action) {
-            notice.audience = Some(vec![content.proposer]);
-        }
         notice
     }
 
@@ -126,7 +126,7 @@ impl Notifier<'_> {
     }
 
     fn reminder(&self, vote: &ProposalState, first: &Notice, awaited: &[NodeId]) -> Option<Notice> {
-        let stage = self.reminder_stage(vote)?;
+        let stage = self.reminder_stage(vote.opened_at, vote.deadline)?;
         let people = listed(awaited.iter().map(|member| self.names.person(*member)))?;
         Some(Notice {
             key: format!("{} {stage}", first.key),
@@ -137,14 +137,15 @@ impl Notifier<'_> {
     }
 
     /// Reminders are due halfway through a vote, and again on its last day if that is later.
-    fn reminder_stage(&self, proposal: &ProposalState) -> Option<&'static str> {
-        let halfway = proposal
-            .opened_at
-            .as_micros()
-            .midpoint(proposal.deadline.as_micros());
+    pub(super) fn reminder_stage(
+        &self,
+        opened_at: Timestamp,
+        deadline: Timestamp,
+    ) -> Option<&'static str> {
+        let halfway = opened_at.as_micros().midpoint(deadline.as_micros());
         if self.now.as_micros() < halfway {
             None
-        } else if proposal.deadline <= self.now.saturating_add(Seconds::DAY) {
+        } else if deadline <= self.now.saturating_add(Seconds::DAY) {
             Some("again")
         } else {
             Some("halfway")

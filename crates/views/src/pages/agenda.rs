@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 
 use maud::{Markup, html};
 
-use super::board::{interruption, switch_off};
+use super::board::{interruption, stop, switch_off};
 use super::card::Card;
 use super::icons::Icon;
 use crate::SettledState;
@@ -352,6 +352,10 @@ pub fn alarm(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Ma
 }
 
 fn alarm_row(state: &SettledState<'_>, names: &Names<'_>, notice: &Notice) -> Markup {
+    if let Some(open) = &notice.stop {
+        let text = stop::summary(state, names, open, Some(&notice.link()));
+        return parts::alert(&text, &remedies(&notice.remedies));
+    }
     let card = state
         .proposals
         .get(notice.proposal_id)

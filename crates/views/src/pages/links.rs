@@ -2,7 +2,7 @@
 
 use maud::{Markup, html};
 
-pub use crate::links::{FREEZE_ONLY, LinkStyle, NavItem, freeze, query};
+pub use crate::links::{FREEZE_ONLY, LinkStyle, NavItem, freeze, open_stop, query, stop};
 pub(super) use crate::links::{
     entry_anchor, evidence_anchor, grant_anchor, node_anchor, proposal_anchor,
 };

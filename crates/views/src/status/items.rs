@@ -4,7 +4,7 @@ use std::fmt;
 
 use crate::SettledState;
 use crate::evidence::EvidenceSummary;
-use crate::links::LinkStyle;
+use crate::links::{self, LinkStyle};
 use crate::model::notices::{Notice, Topic};
 use crate::model::stopped_work::LedgerOnly;
 use crate::text::time;
@@ -35,6 +35,8 @@ pub struct StatusItem {
 pub enum StatusSubject {
     /// A proposal.
     Proposal(ProposalId),
+    /// An open stop, with one of its votes and the page on which members join it.
+    Stop(ProposalId, String),
     /// A grant.
     Grant(GrantId),
     /// The evidence in an entry.
@@ -48,7 +50,8 @@ impl StatusSubject {
     #[must_use]
     pub fn link(&self, links: LinkStyle) -> String {
         match self {
-            Self::Proposal(id) => links.proposal(*id),
+            Self::Stop(_, page) if matches!(links, LinkStyle::Paths) => page.clone(),
+            Self::Proposal(id) | Self::Stop(id, _) => links.proposal(*id),
             Self::Grant(id) => links.grant(*id),
             Self::Evidence(seq) => links.evidence(*seq),
             Self::Uses(kind, name) => links.uses(*kind, name),
@@ -60,7 +63,7 @@ impl StatusSubject {
 impl fmt::Display for StatusSubject {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Proposal(id) | Self::Grant(id) => id.fmt(f),
+            Self::Proposal(id) | Self::Stop(id, _) | Self::Grant(id) => id.fmt(f),
             Self::Evidence(seq) => seq.fmt(f),
             Self::Uses(kind, name) => write!(f, "{kind}-{}", Digest::of(name.as_bytes())),
         }
@@ -108,7 +111,9 @@ impl Notice {
     }
 
     fn status_subject(&self) -> StatusSubject {
-        if self.topic.is_about_grant() {
+        if let Some(stop) = &self.stop {
+            StatusSubject::Stop(self.proposal_id, links::open_stop(stop))
+        } else if self.topic.is_about_grant() {
             StatusSubject::Grant(self.proposal_id)
         } else {
             StatusSubject::Proposal(self.proposal_id)

@@ -4,7 +4,6 @@ use super::{Detail, named_effect_of, quotes};
 use crate::SettledState;
 use crate::layout::{self, Text, escaped};
 use crate::model::facts::member_name;
-use crate::model::plain_stop;
 use crate::model::register::changed_facts;
 use crate::model::stopped_work::WorkInUse;
 use crate::model::timeline::system_of;
@@ -14,8 +13,9 @@ use crate::wording::margin::deciders;
 use crate::wording::members::namesake_warning;
 use crate::wording::names::Names;
 use crate::wording::warnings::{Concern, Warning, Warnings};
-use crate::wording::{progress, shared_model};
+use crate::wording::{open_stop, progress, shared_model};
 use althing::authorization::VoteBrief;
+use althing::internal::offers::OpenStop;
 use althing::internal::stale::is_for_one_grant;
 use althing::rules::state::ProposalState;
 use althing::{Action, NodeId, ProposalKind, State};
@@ -65,6 +65,22 @@ pub fn open_vote(
     text
 }
 
+/// Why members want an open stop, and what it needs.
+pub fn open_stop(state: &SettledState<'_>, names: &Names<'_>, stop: &OpenStop) -> Text {
+    let mut text = Text::new();
+    for reason in open_stop::reasons(names, stop) {
+        text.append(quotes::reason(
+            &reason.speaker(names),
+            reason.words,
+            Detail::Brief,
+        ));
+    }
+    let closes = layout::distance(state.at, stop.deadline);
+    let progress = escaped(&open_stop::progress(state, names, stop));
+    text.line(format!("{progress} Closes {closes}."));
+    text
+}
+
 /// Lays out the warnings about `action`. The reason for an earlier decision is a member's text, so it is quoted.
 pub fn warnings<'a>(
     state: &State,
@@ -109,9 +125,6 @@ fn next_step(
     let is_freeze = vote.content.action.kind() == ProposalKind::EmergencyFreeze;
     if is_doubtful {
         format!("{needs} Before you vote: althing proposal show {id}")
-    } else if let Some(subject) = plain_stop::subject_of(state, vote, state.at) {
-        let name = layout::argument(state, &subject);
-        format!("{needs} To join the stop: althing stop {name} --reason TEXT")
     } else if !decides {
         format!("{needs} To vote: {command}")
     } else if is_freeze || would_pass(state, vote) {

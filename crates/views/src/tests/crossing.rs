@@ -7,7 +7,6 @@ use althing::{Action, Decision};
 use super::cards::{card, today, vote};
 use super::{approve, settled};
 use crate::model::notices::{Notice, Topic};
-use crate::model::sections::Section;
 use crate::model::timeline::Timeline;
 use crate::wording::names::Names;
 use crate::wording::objections::objections_after;
@@ -59,25 +58,23 @@ fn everyone_is_told_while_a_revoked_model_would_return() {
 }
 
 #[test]
-fn an_open_revocation_says_why_and_its_supporters_hear_of_a_freeze() {
+fn an_open_stop_says_why_and_asks_its_supporters_for_the_part_that_they_lack() {
     let mut group = with_approved_model();
     let revocation = group.propose(0, actions::revoke("fraud"));
     vote(&mut group, 0, revocation, Decision::Approve, "Leaks data.");
-    assert!(
-        notice(&group, Topic::Vote)
-            .unwrap()
-            .detail
-            .contains("member-0: “Leaks data.”")
-    );
+    let detail = notice(&group, Topic::Stop).unwrap().detail;
+    assert!(detail.contains("member-0: “Leaks data.”"), "{detail}");
     assert!(card(&group, revocation).text().contains("Leaks data."));
+    assert_eq!(told(&group, Topic::Stop), [1, 2, 3, 4]);
 
     let freeze = group.propose(1, actions::freeze("fraud", 3));
     approve(&mut group, &[1], freeze);
-    assert_eq!(told(&group, Topic::FreezeInstead), [0]);
-    assert!(Topic::FreezeInstead.is_alarm());
+    assert_eq!(told(&group, Topic::Stop), [0, 1, 2, 3, 4]);
+    assert!(Topic::Stop.is_alarm());
 
     approve(&mut group, &[0], freeze);
-    assert!(notice(&group, Topic::FreezeInstead).is_none());
+    assert_eq!(told(&group, Topic::Stop), [1, 2, 3, 4]);
+    assert!(notice(&group, Topic::Vote).is_none());
 }
 
 #[test]
@@ -107,9 +104,8 @@ fn a_member_is_asked_to_sign_again_if_a_newcomer_had_to_open_another_freeze() {
 
     let second = group.propose(5, actions::freeze("fraud", 3));
     approve(&mut group, &[5], second);
-    assert!(notice(&group, Topic::FreezeInstead).is_none());
     approve(&mut group, &[1], second);
-    assert_eq!(told(&group, Topic::FreezeInstead), [0]);
+    assert_eq!(told(&group, Topic::Stop), [0, 2, 3, 4]);
 }
 
 #[test]
@@ -125,21 +121,15 @@ fn split_votes_get_one_notice_and_none_after_a_lift() {
         approve(&mut group, &[member], vote);
     }
     let notices = Timeline::for_notices(&settled(&group)).notices(&Names::of(&group.state));
-    assert_eq!(
-        notices
-            .iter()
-            .filter(|notice| notice.topic == Topic::FreezeInstead)
-            .count(),
-        1
-    );
-    assert_eq!(told(&group, Topic::FreezeInstead), [0, 1, 2]);
+    let stops = notices.iter().filter(|notice| notice.topic == Topic::Stop);
+    assert_eq!(stops.count(), 1);
+    assert_eq!(told(&group, Topic::Stop), [1, 2, 3, 4]);
 
     let target = FreezeTarget::Subject(actions::model("fraud"));
     group.pass(&[0, 1], actions::freeze("fraud", 3));
     group.pass(&[0, 1, 2], Action::LiftFreeze { target });
-    assert!(notice(&group, Topic::FreezeInstead).is_none());
-    let leftover = notice(&group, Topic::Vote).unwrap();
-    assert_eq!(leftover.section(None), Section::LeftByLift);
+    assert!(notice(&group, Topic::Stop).is_none());
+    assert!(notice(&group, Topic::Vote).is_none());
     group.wait_days(2);
     assert!(notice(&group, Topic::RevocationUnopposed).is_none());
 }

@@ -22,6 +22,7 @@ use crate::model::versions::Version;
 use crate::text::plural;
 use althing::internal::authorization::Standings;
 use althing::rules::action::{FreezeTarget, RevocationTerms};
+use althing::rules::grants::CheckReason;
 use althing::rules::state::ProposalState;
 use althing::values::time::Seconds;
 use althing::{Action, GrantId, GrantKind, GrantTerms, ProposalStatus, State, Subject};
@@ -144,12 +145,24 @@ pub struct Effect {
 }
 
 impl Effect {
-    /// The effect for a card, which also says if the approval has ended since.
+    /// The effect for a card, which also says if the approval has ended since, or is frozen.
     pub(crate) fn today(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) -> Self {
         match vote.content.action.grants() {
             Some((kind, terms)) => {
                 let end = end_of_approval(state, vote.id);
-                Self::of_approval(state, names, vote, kind, terms, end)
+                let mut effect = Self::of_approval(state, names, vote, kind, terms, end);
+                let standing = state.standings().grant(vote.id, state.at);
+                let is_frozen = standing.is_some_and(|standing| {
+                    let mut denials = standing.denials();
+                    denials.any(|cause| cause.reason == CheckReason::Frozen)
+                });
+                if is_frozen && !effect.has_ended {
+                    effect.sentence.start.insert_str(0, "After the freeze: ");
+                    effect.note(
+                        "It is frozen, so it can't run until that ends or is lifted.".to_owned(),
+                    );
+                }
+                effect
             }
             None => Self::of(state, names, vote),
         }

@@ -26,12 +26,11 @@ pub fn needs(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) 
         VoteState::Waiting => waiting(state, names, vote),
         VoteState::LeftByLift => {
             let needs = waiting(state, names, vote);
-            let verb = if vote.content.action.revokes().is_some() {
-                "revoke"
-            } else {
-                "freeze"
-            };
-            format!("The lift let it run again, but approving this would still {verb} it. {needs}")
+            format!("The lift let it run again, but approving this would still revoke it. {needs}")
+        }
+        VoteState::Overtaken => {
+            return "Overtaken: the group has decided on this since, so nobody can approve it."
+                .to_owned();
         }
         VoteState::DecidedSince => format!("The group has decided on this since, {UNASKED}."),
         VoteState::NothingToRevoke => format!("This has been revoked already, {UNASKED}."),

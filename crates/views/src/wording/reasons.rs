@@ -26,7 +26,7 @@ pub(crate) fn in_quotes(text: &str) -> String {
     format!("\"{}\"", inner(text))
 }
 
-fn quoted(text: &str) -> String {
+pub(crate) fn quoted(text: &str) -> String {
     format!("“{}”", inner(&shortened(text, REASON_CHARS)))
 }
 

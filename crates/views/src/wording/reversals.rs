@@ -5,7 +5,7 @@ use super::words::capitalized;
 
 use crate::layout;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantId, State, Subject};
+use althing::{Action, GrantId, State};
 
 /// Warns that passing a vote would undo `decision`, which has passed or is expected to.
 pub(super) fn would_undo(decision: &ProposalState) -> String {
@@ -66,11 +66,6 @@ pub(crate) fn allowed(names: &Names<'_>, vote: &ProposalState) -> String {
         Some((_, terms)) if names.is_for_terminal() => names.terminal_grant(terms),
         _ => names.vote(vote),
     }
-}
-
-pub(crate) fn freeze_command(state: &State, subject: &Subject) -> String {
-    let name = layout::argument(state, subject);
-    format!("althing stop {name} --freeze --reason TEXT")
 }
 
 /// The command that proposes to revoke one grant.

@@ -403,8 +403,8 @@ pub(crate) fn freeze_rule(
     action: &Action,
     at: Timestamp,
 ) -> Option<String> {
-    let rule = "A freeze needs more than a third of the votes. If it passes without a majority, everyone who approved \
-        has used their one such freeze in 30 days. A majority can always freeze.";
+    let rule = "A freeze needs more than a third of the votes. If it passes before a majority has signed, everyone who \
+        approved has used their one such freeze in 30 days. A majority can always freeze.";
     with_used_freezes(rule, state, names, action, at)
 }
 
@@ -415,7 +415,7 @@ pub(crate) fn freeze_quota(
     action: &Action,
     at: Timestamp,
 ) -> Option<String> {
-    let quota = "Without a majority, this uses your one minority freeze in 30 days.";
+    let quota = "If the freeze passes before a majority has signed, it uses your one minority freeze in 30 days.";
     with_used_freezes(quota, state, names, action, at)
 }
 

@@ -337,7 +337,13 @@ impl StatusReport<'_> {
                 text.warning(format!("These replicas may need an upgrade: {replicas}."));
             }
         }
-        for id in &self.unsigned_stops {
+        // An open stop names the members whom it waits for.
+        let state = &self.status.situation.state;
+        for id in self
+            .unsigned_stops
+            .iter()
+            .filter(|id| state.open_stop_with(**id).is_none())
+        {
             let id = id.short();
             text.warning(format!(
                 "{id} is identical to a stop that you approved: althing vote {id} approve"

@@ -16,6 +16,7 @@ use althing_app::status::{Alert, PendingStop, RefusalView, Status, has_ended};
 use althing_hosting::internal::ConfirmedStop;
 use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
+use althing_views::model::notices::Notice;
 use althing_views::model::refusals::Remedy;
 use althing_views::status::{StatusItem, StatusSubject};
 use althing_views::terminal::{self, Detail, quotes};
@@ -56,7 +57,9 @@ pub(super) fn plain(state: &SettledState<'_>, item: &StatusItem, more: Text) -> 
     text.append(more);
 
     let label = match &item.subject {
-        StatusSubject::Proposal(id) | StatusSubject::Grant(id) => id_label(state, *id),
+        StatusSubject::Proposal(id) | StatusSubject::Stop(id, _) | StatusSubject::Grant(id) => {
+            id_label(state, *id)
+        }
         StatusSubject::Evidence(seq) => dim(&format!("entry {seq}")) + "  ",
         StatusSubject::Uses(kind, _) => dim(kind.name()) + "  ",
     };
@@ -95,7 +98,7 @@ pub(super) fn freeze(
 /// Formats an alert as a warning, with its reasons and advice below it.
 pub(super) fn alert(
     alert: Alert<'_>,
-    state: &State,
+    state: &SettledState<'_>,
     names: &Names<'_>,
     reader: Option<NodeId>,
 ) -> Text {
@@ -113,6 +116,11 @@ pub(super) fn alert(
             ..
         }) => {
             reasons = quotes::debate(names, Some(progress.subject.clone()), vote, Detail::Brief);
+        }
+        Alert::Notice(Notice {
+            stop: Some(stop), ..
+        }) => {
+            reasons = terminal::open_stop(state, names, stop);
         }
         Alert::Notice(notice) if !notice.detail.is_empty() => {
             reasons.line(escaped(&notice.detail));

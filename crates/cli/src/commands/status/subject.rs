@@ -25,6 +25,7 @@ use althing_hosting::internal::{EnforcementPoints, OpenLease};
 use althing_views::layout::{self, Text, bold, escaped, plural};
 use althing_views::model::notices::Topic;
 use althing_views::model::standing::end_of;
+use althing_views::model::vote_state::VoteState;
 use althing_views::terminal::{Detail, VersionTable};
 use althing_views::wording::names::Names;
 use althing_views::{SettledState, View};
@@ -140,6 +141,8 @@ impl CommandReport for SubjectReport<'_> {
         for brief in &status.standing.open_votes {
             if let Some(vote) = state.proposals.get(brief.proposal)
                 && !group.is_outdated(vote)
+                && state.open_stop_with(vote.id).is_none()
+                && !VoteState::of(state, vote).is_overtaken()
             {
                 let item = items::open_vote(group, vote);
                 votes.hanging(items::id_label(state, vote.id), item);
@@ -293,7 +296,7 @@ const fn is_in_lists(alert: Alert<'_>) -> bool {
         Alert::StillRunning(_) | Alert::LostLease(_) => true,
         Alert::Notice(notice) => !matches!(
             notice.topic,
-            Topic::FreezeInstead
+            Topic::Stop
                 | Topic::Returning
                 | Topic::RevocationUnopposed
                 | Topic::RevocationLapsed

@@ -9,6 +9,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::stops::KnownStops;
 use crate::store::queue;
 use althing::authorization::{Fault, Role};
+use althing::internal::offers::OpenStop;
 use althing::internal::plan::StopMode;
 use althing::internal::stale::{is_for_one_grant, is_lifted, stop_target};
 use althing::ledger::signing::JournaledKey;
@@ -34,7 +35,7 @@ pub struct OtherStop {
 
 impl Plans<'_> {
     /// Runs `work` on the pending stops, and the state that includes them.
-    fn with_stops<T>(
+    pub(super) fn with_stops<T>(
         self,
         work: impl FnOnce(&KnownStops<'_>, &State) -> T,
     ) -> Result<T, NodeError> {
@@ -42,11 +43,18 @@ impl Plans<'_> {
         let view = self.signer.directory.latest_view()?;
         let pool = queue::stops(self.signer.directory.dir());
         let signed = pool.overlay(Facts::new(&view.state.settled(now), now));
-        let stops = KnownStops {
-            pool: &pool,
-            facts: Facts::new(&view.state, now),
-        };
+        let stops = KnownStops::new(&pool, Facts::new(&view.state, now));
         Ok(work(&stops, &signed))
+    }
+
+    /// Each subject's open stop, with the ballots that the ledger lacks. `None` if it lacks none, or can't be read.
+    #[must_use]
+    pub fn open_stops(self) -> Option<Vec<OpenStop>> {
+        if queue::stops(self.signer.directory.dir()).is_empty() {
+            return None;
+        }
+        self.with_stops(|stops, state| stops.open_in(state).by_subject())
+            .ok()
     }
 
     /// The votes to offer to a member who has approved `wanted`, in the order in which to ask.

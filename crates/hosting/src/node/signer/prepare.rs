@@ -8,7 +8,7 @@ use crate::node::signer::Plans;
 use crate::node::signer::Signer;
 use crate::protocol::facts::Facts;
 use crate::protocol::role::Reason;
-use crate::protocol::stops::{KnownStops, unsigned_twins};
+use crate::protocol::stops::KnownStops;
 use crate::store::queue;
 use crate::store::statements::sent;
 use althing::authorization::Fault;
@@ -115,10 +115,10 @@ impl Plans<'_> {
         let pool = queue::stops(self.signer.directory.dir());
         let mut signed = pool.overlay(Facts::new(&ledger, now));
         self.add_outbox(&mut signed, now);
-        let stops = KnownStops {
-            pool: &pool,
-            facts: Facts::new(&view.state, self.signer.directory.ledger.now()),
-        };
+        let stops = KnownStops::new(
+            &pool,
+            Facts::new(&view.state, self.signer.directory.ledger.now()),
+        );
 
         // A stop must be possible even if the installation's other files can't be read.
         let authorizer = self.signer.directory.authorizer().ok();
@@ -177,12 +177,11 @@ impl Plans<'_> {
     /// The open stops that `member`'s approval of an identical one covers, and that it has yet to sign.
     #[must_use]
     pub fn unsigned_stops(self, member: NodeId) -> Vec<ProposalId> {
-        let now = self.signer.directory.ledger.now();
-        let Ok(state) = self.signer.signing_state(now) else {
-            return Vec::new();
-        };
-        let twins = unsigned_twins(&state, member, now);
-        twins.into_iter().map(|vote| vote.id).collect()
+        let found = self.with_stops(|stops, state| {
+            let twins = stops.unsigned_twins(state, member);
+            twins.into_iter().map(|vote| vote.id).collect()
+        });
+        found.unwrap_or_default()
     }
 }
 

@@ -9,8 +9,9 @@ use crate::node::signer::stop_uncertainty::StopUncertainty;
 use crate::node::signer::stop_wording::{Headline, Warning};
 use crate::node::signer::{StopOutcome, StopSummary};
 use crate::protocol::delivery::{Selection, StopDelivery};
-use crate::protocol::stops::{StopProgress, StopState, freeze_to_sign, stops_to_sign};
+use crate::protocol::stops::{StopProgress, StopState};
 use althing::authorization::{Authorizer, NextChange, Standing};
+use althing::internal::joining::{freeze_to_sign, stops_to_sign};
 use althing::internal::plan::StopMode;
 use althing::plan::Plan;
 use althing::rules::action::{FreezeTarget, Matter};
@@ -101,7 +102,9 @@ impl<'a> Assessment<'a> {
         let revocations =
             stops_to_sign(self.kind, self.subject, true, state, self.authorizer.now());
 
-        if self.revokes && frozen_until(&self.standing).is_some() {
+        if stop.is_summed {
+            Headline::Progress(stop)
+        } else if self.revokes && frozen_until(&self.standing).is_some() {
             Headline::OnlyFrozen(stop)
         } else if frozen_until(&self.standing).is_some() {
             Headline::NotExtended(stop)

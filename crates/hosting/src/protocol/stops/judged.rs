@@ -1,7 +1,7 @@
 //! Judges each stored stop against the current ledger and time: whether it denies, and whether it can still be
 //! recorded.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::count::{Count, Membership, MinorityFreezes};
 use super::stored::{
@@ -11,9 +11,11 @@ use crate::protocol::facts::Facts;
 use althing::internal::authorization::PendingDenial;
 use althing::internal::guards::{Hazard, is_leftover};
 use althing::internal::stale::grants_since;
+use althing::replay::UncheckedSignatures;
+use althing::rules::decide;
 use althing::rules::state::ProposalState;
 use althing::rules::statements::id_of;
-use althing::{Command, Digest, Proposal, ProposalStatus, State, Timestamp};
+use althing::{Command, Digest, Proposal, ProposalStatus, Refusal, State, Timestamp};
 
 /// Why a stop is not sent to the host. No further ballot changes that.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -51,6 +53,8 @@ pub(crate) struct JudgedStop<'a> {
     /// True if that denial has not ended. The operator may still have dismissed it here.
     pub(crate) is_in_force: bool,
     pub(crate) obstacle: Option<Obstacle>,
+    /// True if its approvals are part of a sum.
+    pub(crate) is_summed: bool,
     pub(super) deadline: Timestamp,
     pub(super) stored: &'a StoredStop,
     /// The minority freezes that the ledger should record before this one.
@@ -60,6 +64,22 @@ pub(crate) struct JudgedStop<'a> {
 impl JudgedStop<'_> {
     pub(crate) const fn is_complete(&self) -> bool {
         self.stored.verdict.is_some()
+    }
+
+    /// Returns whether it is complete, or carries the verdict of a sum.
+    pub(super) const fn is_decided(&self) -> bool {
+        self.is_complete() || self.stored.sum.is_some()
+    }
+
+    /// Returns whether another approval would not help: it can't be recorded, or is complete and no longer denies here.
+    pub(super) fn is_useless(&self, facts: Facts<'_>) -> bool {
+        let is_over_budget = self.statements.first().is_some_and(|first| {
+            let at = facts.now.max(facts.state.now).max(self.proposal.created_at);
+            // The signature was verified when the statement arrived.
+            let decided = decide(facts.state, first, at, &UncheckedSignatures);
+            self.recorded.is_none() && matches!(decided, Err(Refusal::BudgetSpent { .. }))
+        });
+        self.obstacle.is_some() || is_over_budget || self.is_complete() && !self.denies()
     }
 
     /// Returns whether this installation enforces the stop.
@@ -133,6 +153,9 @@ pub(super) fn judge<'a>(
         (decided_at.unwrap_or(Timestamp::MAX), **hash)
     });
 
+    let sums = stops.values().filter_map(|stored| stored.sum.as_ref());
+    let summed = BTreeSet::from_iter(sums.flat_map(|sum| &sum.twins));
+
     let mut judged = Vec::new();
     for (index, (hash, stored)) in sorted.iter().copied().enumerate() {
         let recorded = facts.state.proposals.named(hash);
@@ -148,18 +171,19 @@ pub(super) fn judge<'a>(
             denial: None,
             is_in_force: false,
             obstacle: None,
+            is_summed: summed.contains(hash),
             deadline: deadline(proposal, recorded, facts.state),
             stored,
             rivals: minority_freezes(earlier),
         };
 
-        let verdict = stored.verdict.as_ref();
+        let verdict = stored.verdicts().next();
         let decided_at = verdict.map(|verdict| first_decision(verdict, stops, facts.state));
         let is_leftover = is_leftover(facts.state, proposal);
         if let Some(at) = decided_at
             && !is_leftover
         {
-            let end = stored.grace_ends_at().unwrap_or(Timestamp::MAX);
+            let end = stored.denial_ends_by();
             let denial = PendingDenial::new(id_of(hash), &proposal.action, at);
             stop.denial = denial.map(|denial| denial.ending_by(end));
         }
@@ -186,7 +210,7 @@ fn first_decision(
         return verdict.at;
     }
 
-    let pending = stops.values().filter_map(|stored| stored.verdict.as_ref());
+    let pending = stops.values().flat_map(StoredStop::verdicts);
     let pending = pending
         .filter(|twin| twin.proposal.action == proposal.action)
         .map(|twin| twin.at);
@@ -246,7 +270,7 @@ fn obstacle(stop: &JudgedStop<'_>, ends_later_grant: bool, facts: Facts<'_>) -> 
         return Some(Obstacle::Orphaned);
     }
 
-    let has_lapsed = facts.now >= stop.deadline && !stop.is_in_force;
+    let has_lapsed = facts.now >= stop.deadline && !(stop.is_complete() && stop.is_in_force);
     if has_lapsed || stop.stored.revived_at.is_some() {
         return Some(Obstacle::Lapsed);
     }

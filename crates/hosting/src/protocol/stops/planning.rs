@@ -1,29 +1,52 @@
 //! What a plan needs to know about stops.
 
 use super::count::{Approval, Count, Membership};
-use super::joining::{freeze_to_sign, stop_to_join, stops_to_sign, unsigned_twins};
+use super::judged::JudgedStop;
 use super::pool::Pool;
 use super::stored::minority_freezes;
 use crate::protocol::facts::Facts;
+use althing::internal::joining::{freeze_to_sign, stop_to_join, stops_to_sign, unsigned_twins};
 use althing::internal::offers::OpenStops;
 use althing::internal::plan::StopCounter;
 use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, GrantKind, NodeId, ProposalId, State, Subject};
+use althing::{Action, Digest, GrantKind, NodeId, ProposalId, State, Subject};
 
 /// The pending stops, and the recorded ledger that they are judged against.
 pub(crate) struct KnownStops<'a> {
-    pub(crate) pool: &'a Pool,
-    pub(crate) facts: Facts<'a>,
+    pool: &'a Pool,
+    facts: Facts<'a>,
+    judged: Vec<JudgedStop<'a>>,
+    /// The stops that another approval would not help.
+    useless: Vec<Digest>,
 }
 
-impl KnownStops<'_> {
+impl<'a> KnownStops<'a> {
+    pub(crate) fn new(pool: &'a Pool, facts: Facts<'a>) -> Self {
+        let judged = pool.judge(facts);
+        let useless = judged.iter().filter(|stop| stop.is_useless(facts));
+        Self {
+            pool,
+            facts,
+            useless: useless.map(|stop| stop.hash).collect(),
+            judged,
+        }
+    }
+
+    /// The votes in `state` that a member's approval of identical ones covers, and that it has yet to sign.
+    pub(crate) fn unsigned_twins<'s>(
+        &self,
+        state: &'s State,
+        member: NodeId,
+    ) -> Vec<&'s ProposalState> {
+        unsigned_twins(state, member, &self.useless, self.facts.now)
+    }
+
     /// The open stops in `state`, which includes the pending ones.
     pub(crate) fn open_in<'s>(&self, state: &'s State) -> OpenStops<'s> {
-        let useless = self.pool.not_worth_joining(self.facts);
         OpenStops::new(state, self.facts.now, |vote| {
-            if useless.contains(&vote.hash) {
+            if self.useless.contains(&vote.hash) {
                 return Prospect::CannotPass { is_opposed: false };
             }
             self.prospect(state, vote)
@@ -41,19 +64,20 @@ impl StopCounter for KnownStops<'_> {
     }
 
     fn vote_to_join(&self, state: &State, action: &Action, member: NodeId) -> Option<ProposalId> {
-        let useless = self.pool.not_worth_joining(self.facts);
-        let vote = stop_to_join(state, action, Some(member), &useless, self.facts.now)?;
+        let vote = stop_to_join(state, action, member, &self.useless, self.facts.now)?;
         Some(vote.id)
     }
 
-    /// Prefers the twin with the most approvals, because once it has passed, the others need none.
     fn unsigned_twin(&self, state: &State, member: NodeId) -> Option<ProposalId> {
-        let twins = unsigned_twins(state, member, self.facts.now).into_iter();
-        Some(twins.max_by_key(|vote| state.tally(vote).approve)?.id)
+        Some(self.unsigned_twins(state, member).first()?.id)
+    }
+
+    fn room_for(&self, member: NodeId) -> usize {
+        self.pool.room_for(member, self.facts)
     }
 
     fn prospect(&self, state: &State, vote: &ProposalState) -> Prospect {
-        let stops = self.pool.judge(self.facts);
+        let stops = &self.judged;
         if stops
             .iter()
             .any(|stop| stop.hash == vote.hash && stop.is_complete())

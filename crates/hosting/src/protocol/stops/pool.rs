@@ -11,6 +11,7 @@ use super::stored::{
     GRACE, Keys, StopVerdict, StoredStop, deadline, fingerprint, is_closed, minority_freezes,
     replacements,
 };
+use super::sums;
 use crate::protocol::facts::Facts;
 use crate::protocol::statements::{is_recorded, open_stops};
 use althing::internal::authorization::PendingDenial;
@@ -22,8 +23,9 @@ use althing::{
     Refusal, Seconds, Signed, State, Timestamp,
 };
 
-/// The maximum number of incomplete stops per proposer, so that no member can crowd out another's.
-const PER_PROPOSER: usize = 32;
+/// The most incomplete stops of one proposer that are within their voting day, and the most that are past it. The
+/// limit keeps any member from crowding out another's stops, and is what the ledger takes from one in a day (CON-16).
+const PER_PROPOSER: usize = 102;
 
 /// How long stops are kept: the voting day, plus the 30 days for which a minority freeze counts against its supporters.
 const RETENTION: Seconds = Seconds::days(32);
@@ -56,6 +58,27 @@ impl Pool {
         complete.map(|(hash, _)| hash)
     }
 
+    /// The stops that have a verdict or a sum.
+    pub(crate) fn decided(&self) -> impl Iterator<Item = &Digest> {
+        let stops = self.stops.iter();
+        let decided = stops.filter(|(_, stop)| stop.verdicts().next().is_some());
+        decided.map(|(hash, _)| hash)
+    }
+
+    /// Returns whether the approvals of a stop are part of a sum.
+    pub(super) fn is_summed(&self, hash: &Digest) -> bool {
+        let mut sums = self.stops.values().filter_map(|stop| stop.sum.as_ref());
+        sums.any(|sum| sum.twins.contains(hash))
+    }
+
+    /// How many more incomplete stops of a member may wait for the host.
+    pub(super) fn room_for(&self, member: NodeId, facts: Facts<'_>) -> usize {
+        let stops = self.stops.iter();
+        let waiting =
+            stops.filter(|(hash, stop)| waiting_proposer(hash, stop, facts) == Some(member));
+        PER_PROPOSER.saturating_sub(waiting.count())
+    }
+
     /// All stops: the complete ones in the order of their deciding ballots, and then the others.
     pub(crate) fn judge<'a>(&'a self, facts: Facts<'a>) -> Vec<JudgedStop<'a>> {
         judge(&self.stops, facts)
@@ -71,6 +94,38 @@ impl Pool {
         complete: &[Digest],
         facts: Facts<'_>,
     ) {
+        let known = BTreeSet::from_iter(self.stops.keys().copied());
+        self.add_statements(statements, complete, facts);
+        self.refuse_excess(&known, facts);
+    }
+
+    /// Takes back the new incomplete stops for which their proposers have no room. The `known` ones have been
+    /// acknowledged, so they always stay.
+    fn refuse_excess(&mut self, known: &BTreeSet<Digest>, facts: Facts<'_>) {
+        let mut stops = Vec::from_iter(&self.stops);
+        stops.sort_by_key(|(hash, stop)| {
+            let created_at = stop.content(None).map(|proposal| proposal.created_at);
+            (!known.contains(*hash), created_at)
+        });
+
+        let mut counts = BTreeMap::<NodeId, usize>::new();
+        let mut refused = Vec::new();
+        for (hash, stop) in stops {
+            let Some(proposer) = waiting_proposer(hash, stop, facts) else {
+                continue;
+            };
+            let count = counts.entry(proposer).or_default();
+            *count += 1;
+            if *count > PER_PROPOSER && !known.contains(hash) && !self.is_summed(hash) {
+                refused.push(*hash);
+            }
+        }
+        for hash in refused {
+            self.stops.remove(&hash);
+        }
+    }
+
+    fn add_statements(&mut self, statements: &[Command], complete: &[Digest], facts: Facts<'_>) {
         let mut changed = BTreeSet::new();
         let mut ballots = Vec::new();
         for statement in statements {
@@ -106,6 +161,7 @@ impl Pool {
             candidates.extend(self.stops.get(&hash).map(|stop| (hash, stop.clone())));
         }
         self.decide(candidates, &membership, facts);
+        sums::add_new(&mut self.stops, &membership, facts);
     }
 
     fn add_proposal(&mut self, signed: &Signed<Proposal>, facts: Facts<'_>) {
@@ -250,6 +306,9 @@ impl Pool {
             if stop.verdict.is_none() && unsaved.verdict.is_some() {
                 *stop = unsaved.clone();
             }
+            if stop.sum.is_none() {
+                stop.sum.clone_from(&unsaved.sum);
+            }
             stop.is_dismissed |= unsaved.is_dismissed;
             stop.is_timely |= unsaved.is_timely;
             stop.closed_at = stop.closed_at.or(unsaved.closed_at);
@@ -269,7 +328,7 @@ impl Pool {
     pub(crate) fn settle(&mut self, facts: Facts<'_>) -> Denials {
         let mut denials = Denials::default();
         self.adopt_overtaken(facts);
-        if self.stops.is_empty() && open_stops(facts.state).next().is_none() {
+        if self.stops.is_empty() && !ledger_has_stops(facts.state) {
             return denials;
         }
 
@@ -285,9 +344,10 @@ impl Pool {
         for (hash, stop) in &mut self.stops {
             let recorded = facts.state.proposals.named(hash);
             let has_passed = recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed);
-            if has_passed || stop.verdict.is_some() || stop.honoured.is_some() {
+            if has_passed || stop.verdicts().next().is_some() || stop.honoured.is_some() {
                 denials.judged.insert(id_of(hash));
             }
+            stop.sum.take_if(|sum| sums::has_ended(sum, facts.state));
 
             let is_void = stop
                 .verdict
@@ -309,13 +369,14 @@ impl Pool {
 
         // Recorded ballots and changes of members count while the vote is open, and never after it.
         self.decide(open, &membership, facts);
+        sums::add_new(&mut self.stops, &membership, facts);
         for (hash, stop) in &mut self.stops {
             stop.note_timeliness(facts.state.proposals.named(hash), facts);
         }
         self.forget(facts);
 
         for stop in self.judge(facts) {
-            if stop.is_complete() {
+            if stop.is_decided() {
                 denials.judged.insert(id_of(&stop.hash));
             }
             if !stop.stored.is_dismissed {
@@ -344,21 +405,22 @@ impl Pool {
         }
     }
 
-    /// Prunes the stops that no longer matter, and limits the incomplete ones per proposer.
+    /// Prunes the stops that no longer matter, and limits those of each proposer that have lapsed.
     fn forget(&mut self, facts: Facts<'_>) {
         let mut kept = BTreeSet::new();
-        let mut incomplete = Vec::new();
+        let mut lapsed = Vec::new();
         for stop in self.judge(facts.at(facts.certain_time())) {
             let status = stop.recorded.map(|vote| vote.status);
-            let is_kept = match (status, stop.is_complete()) {
+            let is_kept = match (status, stop.is_decided()) {
                 (_, true) if stop.is_in_force => true,
                 (Some(ProposalStatus::Passed), _) => false,
                 (Some(ProposalStatus::Open), _) => true,
                 (_, true) => !is_old(stop.proposal, facts),
                 (Some(_), false) => false,
+                (None, false) if facts.now < stop.deadline => true,
                 (None, false) => {
                     if !is_old(stop.proposal, facts) {
-                        incomplete.push(stop);
+                        lapsed.push(stop);
                     }
                     continue;
                 }
@@ -368,13 +430,13 @@ impl Pool {
             }
         }
 
-        incomplete.sort_by_key(|stop| {
+        lapsed.sort_by_key(|stop| {
             let mut voters = stop.stored.ballots.keys();
             let has_support = voters.any(|voter| *voter != stop.proposal.proposer);
             Reverse((has_support, stop.proposal.created_at))
         });
         let mut counts = BTreeMap::<NodeId, usize>::new();
-        for stop in incomplete {
+        for stop in lapsed {
             let count = counts.entry(stop.proposal.proposer).or_default();
             *count += 1;
             if *count <= PER_PROPOSER {
@@ -383,13 +445,6 @@ impl Pool {
         }
 
         self.stops.retain(|hash, _| kept.contains(hash));
-    }
-
-    /// The stops that another approval would not help: they can't be recorded, or are complete and no longer deny here.
-    pub(crate) fn not_worth_joining(&self, facts: Facts<'_>) -> Vec<Digest> {
-        let mut stops = self.judge(facts);
-        stops.retain(|stop| stop.obstacle.is_some() || stop.is_complete() && !stop.denies());
-        stops.iter().map(|stop| stop.hash).collect()
     }
 
     /// The ledger's state with the open pending stops and their ballots applied, but not decided. Members sign against
@@ -417,6 +472,22 @@ impl Pool {
         overlaid.now = facts.state.now;
         overlaid
     }
+}
+
+/// Returns whether the ledger has votes that could deny without having passed.
+pub(crate) fn ledger_has_stops(state: &State) -> bool {
+    open_stops(state).next().is_some()
+        || overtaken_revocations(state).next().is_some()
+        || sums::has_twins(state)
+}
+
+/// The proposer of a stop that is incomplete, unrecorded and within its voting day.
+fn waiting_proposer(hash: &Digest, stop: &StoredStop, facts: Facts<'_>) -> Option<NodeId> {
+    if stop.verdict.is_some() || facts.state.proposals.named(hash).is_some() {
+        return None;
+    }
+    let proposal = stop.content(None)?;
+    (facts.now < deadline(proposal, None, facts.state)).then_some(proposal.proposer)
 }
 
 /// The latest date that a stored statement may have.

@@ -66,6 +66,9 @@ pub struct StopProgress {
     pub(crate) decided_at: Option<Timestamp>,
     #[serde(skip)]
     is_for_one_grant: bool,
+    /// True if it needs more approvals, but denies here together with identical stops.
+    #[serde(skip)]
+    pub(crate) is_summed: bool,
 }
 
 impl StopProgress {
@@ -83,6 +86,7 @@ impl StopProgress {
             remaining_grants: Vec::new(),
             decided_at: None,
             is_for_one_grant: is_for_one_grant(&proposal.action),
+            is_summed: false,
         }
     }
 
@@ -117,6 +121,7 @@ impl StopProgress {
             remaining_grants: Vec::new(),
             decided_at: denial.since(),
             is_for_one_grant: recorded.is_some_and(|it| is_for_one_grant(&it.action)),
+            is_summed: false,
         }
     }
 
@@ -128,7 +133,23 @@ impl StopProgress {
         self
     }
 
-    /// Returns `None` if the stop denies nothing and can no longer be completed.
+    fn note_denial(&mut self, stop: &JudgedStop<'_>) {
+        self.decided_at = stop.stored.verdicts().next().map(|verdict| verdict.at);
+        let until = stop.denial.as_ref().map(|denial| denial.until());
+        self.denies_until = until.filter(|until| *until != Timestamp::MAX);
+    }
+
+    /// The progress of a stop that denies only because it carries a sum.
+    fn of_sum(stop: &JudgedStop<'_>, membership: &Membership<'_>, facts: Facts<'_>) -> Self {
+        let mut progress = Self::of(stop, membership, facts)
+            .unwrap_or_else(|| Self::new(&stop.hash, stop.proposal, StopState::Unrecordable));
+        progress.state = StopState::Unrecordable;
+        progress.obstacle = Some("its approvals are split between identical votes");
+        progress.note_denial(stop);
+        progress
+    }
+
+    /// Counts the stop's own approvals. Returns `None` if those deny nothing, and it can no longer be completed.
     fn of(stop: &JudgedStop<'_>, membership: &Membership<'_>, facts: Facts<'_>) -> Option<Self> {
         let state = facts.state;
         let mut progress = Self::new(&stop.hash, stop.proposal, StopState::Collecting);
@@ -136,9 +157,7 @@ impl StopProgress {
             if !stop.denies() {
                 return None;
             }
-            progress.decided_at = stop.stored.verdict.as_ref().map(|verdict| verdict.at);
-            let until = stop.denial.as_ref().map(|denial| denial.until());
-            progress.denies_until = until.filter(|until| *until != Timestamp::MAX);
+            progress.note_denial(stop);
             progress.obstacle = match stop.obstacle {
                 Some(obstacle) => Some(obstacle.reason()),
                 None => stop.shortfall(membership, state).or(stop.doubt(facts)),
@@ -168,6 +187,10 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
     let membership = Membership::of(facts.state);
     let mut all = Vec::new();
     for stop in &stops {
+        if stop.denies() && !stop.is_complete() {
+            all.push((stop, StopProgress::of_sum(stop, &membership, facts)));
+            continue;
+        }
         let Some(progress) = StopProgress::of(stop, &membership, facts) else {
             continue;
         };
@@ -181,13 +204,21 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
         }
     }
 
-    // Hide incomplete stops whose twin is already complete, so that members aren't asked to sign them.
+    // Members aren't asked to sign a stop whose twin is already complete.
     let pending = all.iter().filter(|(_, it)| it.state == StopState::Pending);
     let done: Vec<_> = pending.map(|(stop, _)| *stop).collect();
-    all.retain(|(stop, _)| {
-        stop.is_complete() || !done.iter().any(|twin| makes_redundant(twin, stop))
-    });
-    all.into_iter().map(|(_, progress)| progress).collect()
+    let mut shown = Vec::new();
+    for (stop, progress) in all {
+        if stop.is_complete() || !done.iter().any(|twin| makes_redundant(twin, stop)) {
+            shown.push(progress);
+        } else if stop.denies() {
+            // A sum goes on denying until the ledger has that twin.
+            let mut sum = StopProgress::new(&stop.hash, stop.proposal, StopState::Pending);
+            sum.note_denial(stop);
+            shown.push(sum);
+        }
+    }
+    shown
 }
 
 /// Returns whether the stop `complete` makes `stop` redundant: it has the same action, or stops all that `stop` would
@@ -216,8 +247,20 @@ fn has_recorded_twin(stop: &JudgedStop<'_>, state: &State) -> bool {
 
 /// The progress of one stop, pending or recorded. Returns `None` if it denies nothing and can no longer be completed.
 pub(crate) fn progress_of(pool: &Pool, hash: &Digest, facts: Facts<'_>) -> Option<StopProgress> {
-    let state = facts.state;
     let stops = pool.judge(facts);
+    let mut progress = own_progress(&stops, hash, facts)?;
+    let mut sums = stops.iter().filter(|stop| stop.denies());
+    progress.is_summed = sums.any(|stop| {
+        stop.stored
+            .sum
+            .as_ref()
+            .is_some_and(|sum| sum.twins.contains(hash))
+    });
+    Some(progress)
+}
+
+fn own_progress(stops: &[JudgedStop<'_>], hash: &Digest, facts: Facts<'_>) -> Option<StopProgress> {
+    let state = facts.state;
     let recorded = state.proposals.named(hash);
     let has_passed = recorded.is_some_and(|vote| vote.status == ProposalStatus::Passed);
     if let Some(stop) = stops.iter().find(|stop| stop.hash == *hash)
@@ -305,6 +348,11 @@ impl fmt::Display for StopProgress {
         match self.state {
             StopState::Recorded => f.write_str("Stopped, and in the ledger."),
             StopState::Pending => f.write_str("Stopped; not in the ledger yet."),
+            StopState::Collecting if self.is_summed => write!(
+                f,
+                "Stopped here, because identical votes add up, but other members may still allow it. {}.",
+                self.needed()
+            ),
             StopState::Collecting => write!(f, "Not stopped yet. {}.", self.needed()),
             StopState::Unrecordable => {
                 let obstacle = self.obstacle.unwrap_or_default();

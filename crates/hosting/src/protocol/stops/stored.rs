@@ -17,7 +17,7 @@ use althing::{
 pub(super) const GRACE: Seconds = Seconds::days(3);
 /// How long after the end of its vote a revocation can become complete here and still be timely. A delayed ballot looks
 /// like a backdated one, so only the time of its arrival tells them apart.
-const DELIVERY: Seconds = Seconds::HOUR;
+pub(super) const DELIVERY: Seconds = Seconds::HOUR;
 
 /// The result of the count that first found enough approvals.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -50,6 +50,26 @@ impl StopVerdict {
     }
 }
 
+/// The verdict on identical stops whose approvals are enough together. It is stored with one of them.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub(super) struct Sum {
+    pub(super) verdict: StopVerdict,
+    /// The stops whose approvals were counted.
+    pub(super) twins: Vec<Digest>,
+    /// The latest end of the denial; [`Timestamp::MAX`] for a timely revocation.
+    pub(super) ends_by: Timestamp,
+}
+
+/// A member's latest ballot on a stop.
+pub(super) struct LatestBallot {
+    pub(super) voter: NodeId,
+    pub(super) cast_at: Timestamp,
+    /// False also for an approval that is void.
+    pub(super) approves: bool,
+    /// `None` if the ledger lacks it.
+    pub(super) entry: Option<u64>,
+}
+
 /// A stop's unrecorded statements and its verdict. Every signature was verified when it arrived.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
 pub(super) struct StoredStop {
@@ -64,6 +84,8 @@ pub(super) struct StoredStop {
     pub(super) replacements: BTreeMap<NodeId, u32>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) verdict: Option<StopVerdict>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) sum: Option<Sum>,
     /// Version 0.1.1 stored this in place of a verdict, and kept it when a recount failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) honoured: Option<(Timestamp, Vec<NodeId>)>,
@@ -99,8 +121,14 @@ impl StoredStop {
     ) -> Option<&'a Proposal> {
         let recorded = recorded.map(|vote| &vote.content);
         let signed = self.proposal.as_ref().map(Signed::content);
-        let decided = self.verdict.as_ref().map(|verdict| &verdict.proposal);
+        let decided = self.verdicts().next().map(|verdict| &verdict.proposal);
         recorded.or(signed).or(decided)
+    }
+
+    /// Its own verdict, and then that of its sum, as far as it has them.
+    pub(super) fn verdicts(&self) -> impl Iterator<Item = &StopVerdict> {
+        let summed = self.sum.iter().map(|sum| &sum.verdict);
+        self.verdict.iter().chain(summed)
     }
 
     pub(super) fn is_counted(&self, member: NodeId) -> bool {
@@ -108,34 +136,55 @@ impl StoredStop {
         verdict.is_some_and(|verdict| verdict.signers.contains_key(&member))
     }
 
-    /// The valid approvals. Of a member's stored ballot and its recorded one, the later counts.
+    /// The valid approvals.
     pub(super) fn approvals(
         &self,
         recorded: Option<&ProposalState>,
         keys: Keys,
         state: &State,
     ) -> Vec<Approval> {
-        let mut approvals = Vec::new();
+        let ballots = self.latest_ballots(recorded, keys, state).into_iter();
+        let approving = ballots.filter(|ballot| ballot.approves);
+        Vec::from_iter(approving.map(|ballot| Approval {
+            voter: ballot.voter,
+            at: ballot.cast_at,
+        }))
+    }
+
+    /// Of a member's stored ballot and its recorded one, the later counts.
+    pub(super) fn latest_ballots(
+        &self,
+        recorded: Option<&ProposalState>,
+        keys: Keys,
+        state: &State,
+    ) -> Vec<LatestBallot> {
+        let mut ballots = Vec::new();
         for (voter, member) in state.members.iter() {
             let cast = recorded.and_then(|vote| vote.electorate.get(&voter)?.vote.as_ref());
             let mut latest = cast.map(|cast| {
+                let ballot = cast.ballot.content();
                 let is_valid = !cast.is_contradicted && cast.replacements == member.replacements;
-                (cast.ballot.content(), is_valid)
+                LatestBallot {
+                    voter,
+                    cast_at: ballot.cast_at,
+                    approves: is_valid && ballot.decision == Decision::Approve,
+                    entry: Some(cast.entry),
+                }
             });
 
             if let Some(stored) = self.ballot_of(voter, keys, state).map(Signed::content)
-                && latest.is_none_or(|(ballot, _)| ballot.cast_at < stored.cast_at)
+                && latest.as_ref().is_none_or(|it| it.cast_at < stored.cast_at)
             {
-                latest = Some((stored, true));
+                latest = Some(LatestBallot {
+                    voter,
+                    cast_at: stored.cast_at,
+                    approves: stored.decision == Decision::Approve,
+                    entry: None,
+                });
             }
-            if let Some((ballot, true)) = latest
-                && ballot.decision == Decision::Approve
-            {
-                let at = ballot.cast_at;
-                approvals.push(Approval { voter, at });
-            }
+            ballots.extend(latest);
         }
-        approvals
+        ballots
     }
 
     pub(super) fn ballot_of(
@@ -186,20 +235,30 @@ impl StoredStop {
         self.is_timely |= is_in_time && proposal.action.revokes().is_some();
     }
 
-    /// The latest end of the denial, for a stop that the ledger will not record. `None` if no such limit applies.
-    pub(super) fn grace_ends_at(&self) -> Option<Timestamp> {
-        if self.is_timely {
-            return None;
-        }
-        let start = self.closed_at.into_iter().chain(self.revived_at).min()?;
-        Some(start.saturating_add(GRACE))
+    /// The latest end of the denial, for a stop that the ledger will not record; [`Timestamp::MAX`] if no such limit
+    /// applies.
+    pub(super) fn denial_ends_by(&self) -> Timestamp {
+        let summed = self.sum.as_ref().map(|sum| sum.ends_by);
+        let own = self.verdict.as_ref().map(|_| {
+            match self.closed_at.into_iter().chain(self.revived_at).min() {
+                Some(start) if !self.is_timely => start.saturating_add(GRACE),
+                _ => Timestamp::MAX,
+            }
+        });
+        own.max(summed).unwrap_or(Timestamp::MAX)
     }
 }
 
-/// The minority freezes of the verdicts among `stops`.
+/// The minority freezes that the ledger will record. It never records a sum.
 pub(super) fn minority_freezes<'a>(stops: impl Iterator<Item = &'a StoredStop>) -> MinorityFreezes {
+    minority_freezes_of(stops.filter_map(|stop| stop.verdict.as_ref()))
+}
+
+pub(super) fn minority_freezes_of<'a>(
+    verdicts: impl Iterator<Item = &'a StopVerdict>,
+) -> MinorityFreezes {
     let mut freezes = MinorityFreezes::new();
-    for verdict in stops.filter_map(|stop| stop.verdict.as_ref()) {
+    for verdict in verdicts {
         for member in &verdict.minority {
             let last = freezes.entry(*member).or_insert(verdict.at);
             *last = verdict.at.max(*last);

@@ -47,6 +47,8 @@ pub(super) struct Observation {
     pub(super) pending: Vec<ProposalId>,
     /// The stops that it reports as stopped, but as needing new signatures.
     pub(super) unrecordable: Vec<ProposalId>,
+    /// The stops that it counts as complete only together with their twins.
+    pub(super) sums: Vec<ProposalId>,
     pub(super) waiting: Vec<Command>,
     pub(super) lost: Vec<Command>,
 }
@@ -67,6 +69,8 @@ pub(super) struct Oracle {
     /// The voters whose ballots on a stop each installation was given before it counted that stop as complete.
     given: BTreeMap<(NodeId, ProposalId), BTreeSet<NodeId>>,
     counted: BTreeSet<(NodeId, ProposalId)>,
+    /// The stops that some installation has counted together with their twins.
+    sums: BTreeSet<ProposalId>,
 }
 
 impl Oracle {
@@ -81,6 +85,7 @@ impl Oracle {
             known_until: BTreeMap::new(),
             given: BTreeMap::new(),
             counted: BTreeSet::new(),
+            sums: BTreeSet::new(),
         }
     }
 
@@ -137,6 +142,7 @@ impl Oracle {
     /// The invariants that hold after every step.
     pub(super) fn check(&mut self, all: &[Observation], now: Timestamp) -> Result<(), Violation> {
         for seen in all {
+            self.sums.extend(&seen.sums);
             let known_until = self.known_until.insert(seen.member, seen.state.now);
             let denying = seen.denied.iter().map(|(_, stop)| stop);
             for stop in seen.pending.iter().chain(&seen.unrecordable).chain(denying) {
@@ -265,7 +271,7 @@ impl Oracle {
         Ok(())
     }
 
-    /// Invariant 3: a stop denies only if enough members approved it.
+    /// Invariant 3: a stop denies only if enough members approved it or, for a sum, its twins.
     fn check_support(
         &self,
         stop: ProposalId,
@@ -273,7 +279,7 @@ impl Oracle {
         known_until: Option<Timestamp>,
     ) -> Result<(), Violation> {
         let proposal = &self.proposals[&stop];
-        let approvers = BTreeSet::from_iter(self.approvals(stop).map(|ballot| ballot.voter));
+        let approvers = BTreeSet::from_iter(self.support(stop).map(|ballot| ballot.voter));
         let weight = weight_of(state, |member, _| approvers.contains(&member));
         let counted_at = known_until.map_or(proposal.created_at, |at| at.min(proposal.created_at));
         // Someone who leaves after the voting day does not turn a minority into a majority.
@@ -375,6 +381,24 @@ impl Oracle {
         ballots.filter(|ballot| ballot.decision == Decision::Approve)
     }
 
+    /// The stops whose approvals count for `stop`: itself and, if it is a sum, its twins.
+    fn counted_with(&self, stop: ProposalId) -> impl Iterator<Item = ProposalId> {
+        let own = &self.proposals[&stop];
+        let is_twin = move |other: &Proposal| {
+            other.action == own.action
+                && other.created_at < voting_day_end(own)
+                && own.created_at < voting_day_end(other)
+        };
+        let all = self.proposals.iter();
+        all.filter(move |(id, other)| **id == stop || self.sums.contains(&stop) && is_twin(other))
+            .map(|(id, _)| *id)
+    }
+
+    fn support(&self, stop: ProposalId) -> impl Iterator<Item = &Ballot> {
+        self.counted_with(stop)
+            .flat_map(|twin| self.approvals(twin))
+    }
+
     /// When honest members with more than half of the weight had approved a stop within its voting day, counting only
     /// those who never signed otherwise, and for whom `counts` holds.
     fn signed_by_majority(
@@ -412,6 +436,10 @@ impl Oracle {
     /// No stop is complete before its own date, nor before an honest member has approved it.
     fn earliest_completion(&self, stop: ProposalId) -> Timestamp {
         let created_at = self.proposals[&stop].created_at;
+        // The ledger's freeze takes over from a sum, even if it has passed first.
+        if self.sums.contains(&stop) {
+            return created_at;
+        }
         let mut honest = self
             .approvals(stop)
             .filter(|ballot| ballot.voter != self.rogue);
@@ -483,12 +511,16 @@ impl Oracle {
             };
             let is_lifted =
                 passed(state).any(|(vote, at)| vote.content.action == lift && at >= from);
-            if is_lifted || now >= from.saturating_add(duration_seconds) {
+            let is_revoked = |(vote, at): (&ProposalState, Timestamp)| {
+                vote.content.action.revokes().is_some() && at >= from
+            };
+            let is_overtaken_sum = self.sums.contains(&stop) && passed(state).any(is_revoked);
+            if is_lifted || is_overtaken_sum || now >= from.saturating_add(duration_seconds) {
                 return true;
             }
         }
 
-        let has_replaced_key = self.approvals(stop).any(|ballot| {
+        let has_replaced_key = self.support(stop).any(|ballot| {
             state
                 .members
                 .get(ballot.voter)
@@ -502,10 +534,12 @@ impl Oracle {
                 .filter(|_| vote.status != ProposalStatus::Passed);
             end.map(|end| end.at)
         });
-        let arrived_late = Some(since).filter(|since| *since >= voting_day_end(proposal));
-        let vote_end = closed_at.map_or(voting_day_end(proposal), |at| {
-            at.min(voting_day_end(proposal))
-        });
+        let day_ends = self
+            .counted_with(stop)
+            .map(|twin| voting_day_end(&self.proposals[&twin]));
+        let day_end = day_ends.min().unwrap();
+        let arrived_late = Some(since).filter(|since| *since >= day_end);
+        let vote_end = closed_at.map_or(day_end, |at| at.min(day_end));
 
         if is_exact
             && proposal.action.revokes().is_some()

@@ -9,14 +9,13 @@ use crate::protocol::exchange::{SharedStops, id_of as item_id};
 use crate::protocol::facts::Facts;
 use crate::protocol::queue::{Queue, QueueStatus, Queued};
 use crate::protocol::statements::{StatementProspect, prospect};
-use crate::protocol::stops::{
-    Pool, StopState, progress_of_all, stop_to_join, stops_to_sign, unsigned_twins,
-};
+use crate::protocol::stops::{KnownStops, Pool, StopState, progress_of_all};
 use althing::internal::authorization::PendingDenial;
-use althing::internal::guards::Hazard;
+use althing::internal::joining::stops_to_sign;
+use althing::internal::plan::{StopCounter as _, check_approval};
 use althing::rules::action::{FreezeTarget, GrantTerms, RevocationTerms};
 use althing::rules::state::ProposalState;
-use althing::rules::statements::{Withdrawal, hash_of};
+use althing::rules::statements::{Withdrawal, hash_of, id_of};
 use althing::testing::actions::{authorize, freeze, model, revoke};
 use althing::testing::{StandInVerifier, TestGroup};
 use althing::values::label::Prose;
@@ -229,7 +228,12 @@ impl World {
             });
             let commands = |all: Vec<&Queued>| all.iter().map(|it| it.command.clone()).collect();
 
+            let pool = &installation.queue.stops;
+            let sums = pool
+                .decided()
+                .filter(|hash| pool.complete().all(|it| it != *hash));
             Observation {
+                sums: sums.map(id_of).collect(),
                 member: self.group.id(installation.member),
                 state: Arc::clone(state),
                 denied,
@@ -399,7 +403,7 @@ impl World {
         };
         let may_vote = self.now < vote.deadline
             && vote.electorate.contains_key(&self.group.id(member))
-            && (decision != Decision::Approve || Hazard::check_approval(&state, vote).is_ok());
+            && (decision != Decision::Approve || check_approval(&state, vote).is_ok());
         if may_vote {
             let at = self.date(0);
             let command = self.sign_ballot(member, hash, decision, at);
@@ -418,9 +422,10 @@ impl World {
             self.now,
         ) {
             let state = self.signing_state(index);
-            let pool = &self.installations[index].queue.stops;
-            let useless = pool.not_worth_joining(facts(&recorded, self.now));
-            match stop_to_join(&state, &action, Some(member), &useless, self.now) {
+            let pool = self.installations[index].queue.stops.clone();
+            let known = KnownStops::new(&pool, facts(&recorded, self.now));
+            let joined = known.vote_to_join(&state, &action, member);
+            match joined.and_then(|id| state.proposals.get(id)) {
                 Some(open) if has_approved(open, member) => {}
                 Some(open) => self.vote(index, open.hash, Decision::Approve),
                 None => {
@@ -430,7 +435,9 @@ impl World {
             }
 
             let state = self.signing_state(index);
-            if let Some(twin) = unsigned_twins(&state, member, self.now).first() {
+            let pool = self.installations[index].queue.stops.clone();
+            let known = KnownStops::new(&pool, facts(&recorded, self.now));
+            if let Some(twin) = known.unsigned_twins(&state, member).first() {
                 self.vote(index, twin.hash, Decision::Approve);
             }
         }

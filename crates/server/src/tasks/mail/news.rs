@@ -308,6 +308,14 @@ impl News<'_> {
 
     /// An urgent notice in a subject line.
     fn alarm(&self, notice: &Notice) -> Headline {
+        if let Some(stop) = &notice.stop {
+            let doing = if stop.is_freeze_only() {
+                "freezing"
+            } else {
+                "stopping"
+            };
+            return format!("vote on {doing} {}", self.names.target(&stop.target)).into();
+        }
         let Some(vote) = self.state.proposals.get(notice.proposal_id) else {
             return notice.headline.clone().into();
         };
@@ -328,6 +336,11 @@ impl News<'_> {
     }
 
     fn describe(&self, notice: &Notice) -> String {
+        if notice.stop.is_some() {
+            let opening = format!("{} (until: {}).", notice.headline, moment(notice.at));
+            let link = self.link("", &notice.link());
+            return format!("{}\n{}\n{link}", escaped(&opening), escaped(&notice.detail));
+        }
         let is_card_alone = matches!(
             notice.topic,
             Topic::Objection | Topic::Vote | Topic::Decided

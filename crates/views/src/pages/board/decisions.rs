@@ -4,6 +4,8 @@ use maud::{Markup, html};
 
 use crate::SettledState;
 use crate::model::outcome::Outcome;
+use crate::model::vote_state::VoteState;
+use crate::model::voters::awaited;
 use crate::pages::icons::Icon;
 use crate::pages::lists::ListPage;
 use crate::pages::tally::Tally;
@@ -45,6 +47,16 @@ pub fn select(state: &State, wanted: Option<ProposalStatus>) -> Vec<&ProposalSta
         Some(end) => (true, u64::MAX - end.entry),
     });
     proposals
+}
+
+/// Whether a vote gets a row. An open stop has only one, for its main vote unless the ledger lacks that.
+pub fn has_row(state: &SettledState<'_>, vote: &ProposalState) -> bool {
+    let Some(stop) = state.open_stop_with(vote.id) else {
+        return true;
+    };
+    let all = stop.votes.iter().map(|vote| vote.proposal);
+    let mut preferred = stop.main_vote().into_iter().chain(all);
+    preferred.find(|id| state.proposals.get(*id).is_some()) == Some(vote.id)
 }
 
 /// A vote's count as the list shows it, and the weight that it needs.
@@ -133,24 +145,33 @@ impl DecisionsPage<'_> {
         let effect = Effect::of(self.state, self.names, proposal);
         let outcome = Outcome::of(proposal);
         let (tally, needed) = shown_tally(self.state, proposal);
-        let seat = self
-            .reader
-            .and_then(|reader| proposal.electorate.get(&reader));
-        let awaits_reader =
-            outcome == Outcome::Open && seat.is_some_and(|seat| seat.vote.is_none());
+        let (link, awaited) = match self.state.open_stop_with(proposal.id) {
+            Some(stop) => (links::open_stop(stop), stop.awaited.clone()),
+            None => (
+                LinkStyle::Paths.proposal(proposal.id),
+                awaited(self.state, proposal),
+            ),
+        };
+        let result = if self.reader.is_some_and(|reader| awaited.contains(&reader)) {
+            parts::marked("allows", Icon::HalfDone, "Your vote")
+        } else if VoteState::of(self.state, proposal).is_overtaken() {
+            parts::badge("over", "Overtaken")
+        } else {
+            parts::outcome(outcome)
+        };
         let title = words::shortened(&words::title_of(self.names, &proposal.content), 80);
 
         html! {
             tr {
                 td { (effect::verb(effect.verb, outcome)) }
-                th scope="row" { (effect::name(&effect.label, Some(&LinkStyle::Paths.proposal(proposal.id)))) }
+                th scope="row" { (effect::name(&effect.label, Some(&link))) }
                 td.term { (effect::term(&effect)) }
                 td.said { @if effect::needs_title(&effect, proposal.content.title.as_str()) { q { (parts::said(&title)) } } }
                 td.votes.soft.extra {
                     (tally.bar(Some(needed)))
                     (tally.approve) span.unseen { " for" } "–" (tally.reject) span.unseen { " against" }
                 }
-                td { @if awaits_reader { (parts::marked("allows", Icon::HalfDone, "Your vote")) } @else { (parts::outcome(outcome)) } }
+                td { (result) }
                 td.soft.ends {
                     @match &proposal.ended { Some(end) => (words::day(end.at)), None => (distance(self.state.at, proposal.deadline)) }
                 }

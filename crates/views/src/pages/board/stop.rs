@@ -6,21 +6,25 @@ use crate::SettledState;
 use crate::forms::ProposalForm;
 use crate::model::inventory::System;
 use crate::model::standing::KINDS;
+use crate::model::vote_state::VoteState;
 use crate::model::way_back::{NextStep, WayBack};
 use crate::pages::card::Card;
 use crate::pages::signing::Signing;
 use crate::pages::{LinkStyle, links, parts};
-use crate::text::escaped;
+use crate::text::{distance, escaped};
 use crate::wording::names::Names;
 use crate::wording::offers;
-use crate::wording::progress;
+use crate::wording::open_stop;
+use crate::wording::reasons::REASON_CHARS;
 use crate::wording::warnings;
 use crate::wording::way_back::HEADING;
 use crate::wording::words;
-use althing::ProposalId;
 use althing::authorization::Block;
+use althing::internal::offers::OpenStop;
+use althing::internal::stale::stop_target;
+use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
-use althing::{Action, State, Subject};
+use althing::{Action, NodeId, ProposalId, State, Subject};
 
 /// Beyond this many systems, searching is quicker than choosing from a list.
 const CHOICES: usize = 100;
@@ -39,8 +43,6 @@ pub struct PendingStopCard {
     pub subject: Option<Subject>,
     pub is_freeze: bool,
     pub is_collecting: bool,
-    /// True if its signers also vote to revoke, or to freeze, the subject.
-    pub is_plain_stop: bool,
     pub progress: String,
 }
 
@@ -56,11 +58,8 @@ pub fn pending_notices(names: &Names<'_>, stops: &[PendingStopCard]) -> Markup {
                 " " (escaped(&stop.progress))
             }
         };
-        let button = match &stop.subject {
-            _ if !stop.is_collecting => html! {},
-            Some(subject) if stop.is_plain_stop => html! { a.button href=(link("/stop", subject)) { "Open" } },
-            Some(subject) if stop.is_freeze => html! { a.button href=(links::freeze(subject)) { "Open" } },
-            _ => html! { a.button href=(LinkStyle::Paths.proposal(stop.vote)) { "Go to the vote" } },
+        let button = html! {
+            @if stop.is_collecting { a.button href=(LinkStyle::Paths.proposal(stop.vote)) { "Go to the vote" } }
         };
         parts::alert(&text, &button)
     });
@@ -85,33 +84,68 @@ pub fn pending_vote(card: &Card, ballot: &Markup) -> Markup {
     html! { div.card.slim.stopping { (card.to_sign()) (ballot) } }
 }
 
-pub fn open_freeze(
+/// Who wants an open stop and why, and what it needs. The headline leads to `page`, unless the reader is there.
+pub(crate) fn summary(
     state: &SettledState<'_>,
     names: &Names<'_>,
-    open: Option<&ProposalState>,
+    stop: &OpenStop,
+    page: Option<&str>,
 ) -> Markup {
+    let headline = html! { strong { (parts::said(&open_stop::headline(names, stop))) } };
     html! {
-        @if let Some(open) = open {
-            p.notice.bad {
-                a href=(LinkStyle::Paths.proposal(open.id)) {
-                    (progress::needs(state, names, open))
+        div data-topic="stop" {
+            p { @if let Some(page) = page { a.name href=(page) { (headline) } } @else { (headline) } }
+            @for reason in open_stop::reasons(names, stop) {
+                p.soft {
+                    (parts::said(&reason.speaker(names)))
+                    @if !reason.words.is_empty() { ": " q { (parts::prose(&words::shortened(reason.words, REASON_CHARS))) } }
                 }
             }
+            small { (escaped(&open_stop::progress(state, names, stop))) " Closes " (distance(state.at, stop.deadline)) "." }
         }
     }
 }
 
-/// A freeze or revocation that the reader would approve.
-pub struct StopVote {
-    pub action: Action,
-    /// The card of the open vote; `None` if the reader would propose it.
-    pub card: Option<Card>,
+/// What the page of a vote offers for signing. That is the Stop page's button if the vote is only one part of a stop,
+/// or is overtaken, and otherwise just its `ballot`.
+pub fn around_ballot(
+    state: &SettledState<'_>,
+    vote: &ProposalState,
+    reader: Option<NodeId>,
+    ballot: Markup,
+) -> Markup {
+    let action = &vote.content.action;
+    if let Some(target) = stop_target(action)
+        && VoteState::of(state, vote).is_overtaken()
+    {
+        let is_freeze = action.revokes().is_none();
+        return html! {
+            p.propose { a.button.stop href=(links::stop(&target, is_freeze)) { @if is_freeze { "Freeze it again" } @else { "Stop it again" } } }
+        };
+    }
+
+    let Some(stop) = state.open_stop_with(vote.id) else {
+        return ballot;
+    };
+    let is_awaited = reader.is_none_or(|reader| stop.awaited.contains(&reader));
+    if !is_awaited || stop.target == FreezeTarget::Everything {
+        return ballot;
+    }
+    html! {
+        p.propose { a.button.stop href=(links::open_stop(stop)) { @if stop.is_freeze_only() { "Freeze it" } @else { "Stop it" } } }
+        @if stop.votes.len() == 1 || ballot.0.is_empty() { (ballot) } @else {
+            details.more #part-alone { summary { "Object, or vote on this part alone" } (ballot) }
+        }
+    }
 }
 
 pub struct StopForm<'a> {
     pub subject: &'a Subject,
     pub is_freeze_only: bool,
-    pub votes: Vec<StopVote>,
+    /// The freeze and the revocations that the reader would approve, or has.
+    pub actions: Vec<Action>,
+    /// True if the reader has nothing left to sign.
+    pub has_signed: bool,
     pub is_blocked: bool,
     /// What the reader's signature would do.
     pub plan: Markup,
@@ -119,98 +153,116 @@ pub struct StopForm<'a> {
 }
 
 pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) -> Markup {
-    let StopForm {
-        plan,
-        subject,
-        is_freeze_only,
-        votes,
-        is_blocked,
-        signing,
-    } = form;
-    if votes.is_empty() {
+    let subject = form.subject;
+    if form.actions.is_empty() {
         return html! {
             p.notice { "It is revoked already. " a href=(link("/authorizations", subject)) { "Go to its page" } }
         };
     }
 
-    let can_block = signing.block.is_some();
-    let is_open = votes.iter().any(|vote| vote.card.is_some());
-    let revokes = votes.iter().any(|vote| vote.action.revokes().is_some());
-    let path = match is_freeze_only {
-        true => links::freeze(subject),
-        false => link("/stop", subject),
-    };
+    let target = FreezeTarget::Subject(subject.clone());
+    let open = state.open_stops().iter().find(|stop| stop.target == target);
     let freezes = state.grants.freezes(state.at);
     let own = freezes.filter(|(target, _)| target.covers(subject));
     let frozen_until = own.map(|(_, freeze)| freeze.until).max();
 
-    let fields = html! {
-        div data-stop=(subject) data-freeze-only[*is_freeze_only] {
-            @if *is_freeze_only && frozen_until.is_some() { input type="hidden" name=(EXTEND) value="on"; }
-            label.field { "What happened? (optional, can never be erased)" textarea name="rationale" rows="2" maxlength="4000" {} }
-        }
-    };
-
     html! {
+        @if let Some(open) = open { (parts::alerts(&parts::alert(&summary(state, names, open, None), &Markup::default()))) }
         div.card.slim.stopping {
-            @for vote in votes {
-                @match &vote.card {
-                    Some(card) => { h3.label { "Already proposed" } (card.to_sign()) },
-                    None => {
-                        @if revokes { h3.label { @if vote.action.revokes().is_some() { "With more than half of the votes" } @else { "With more than a third of the votes" } } }
-                        p.lead { strong { (escaped(&words::drafted(state, names, &vote.action, &serde_json::Map::new()))) } }
-                    },
-                }
-            }
             @if let Some(end) = frozen_until {
                 p.notice {
                     "It is frozen until " (words::moment(end)) ". "
-                    @if revokes { "It may run again then, unless it is revoked." } @else { "Another freeze would only extend that." }
+                    @if form.is_freeze_only { "Another freeze would only extend that." } @else { "It may run again then, unless it is revoked." }
                 }
             }
-            @if *is_blocked { (block_notice()) }
-            @if KINDS.iter().any(|kind| names.uses(*kind, subject).are_several()) {
-                p.notice.open { "This can't single out one use. To end only one, " a href=(link("/authorizations", subject)) { "propose to revoke that use" } "." }
-            } @else if KINDS.iter().any(|kind| names.versions(&state.standings(), *kind, subject, state.at).are_several()) {
-                p.notice.open {
-                    "This stops every version. To end only one, "
-                    a href=(link("/authorizations", subject)) { "propose to revoke that version" } "."
+            @if form.is_blocked { (block_notice()) }
+            @if form.has_signed {
+                p #signed role="status" {
+                    strong { "You have signed." }
+                    @if open.is_some() { " Call the other members, because the vote is open for only one day." }
                 }
+            } @else {
+                (signature(state, names, form, open.is_some(), frozen_until.is_some()))
             }
-
-            p {
-                @if signing.is_for_secretary() {
-                    "Call the members" @if is_open { " who have not voted" } ", and ask them to choose Stop next to this system."
-                } @else {
-                    @if revokes {
-                        "You vote to stop it. If more than half do so within a day, it is revoked, and stays stopped until the group approves it again."
-                    } @else if is_open {
-                        "You approve the freeze that is already proposed."
-                    } @else {
-                        "You propose this freeze and approve it."
-                    }
-                    @if can_block { " Because you operate this server, it is also blocked here at once." }
-                }
-            }
-            @if revokes && !signing.is_for_secretary() {
-                p {
-                    "Undoing a revocation takes a new vote on each approval. For a drill or a pause, "
-                    a #freeze-only href=(links::freeze(subject)) { "only freeze it for 3 days" } "."
-                }
-            }
-
-            (plan)
-            @for vote in votes {
-                @if let Some(rule) = warnings::freeze_rule(state, names, &vote.action, state.at) { p.notice.open { (escaped(&rule)) } }
-            }
-            (signing.form(&path, &fields, "stop it"))
-            @if can_block {
+            @if form.signing.block.is_some() {
                 form method="post" action=(link("/stop/block", subject)) {
                     label.field { "Or give a reason for a block (optional)" input name="reason" maxlength="1000"; }
                     p { button.second { "Only block it on this server" } }
                 }
             }
+            @if let Some(vote) = open.and_then(OpenStop::main_vote) {
+                p.foot { a.link #object href=(LinkStyle::Paths.proposal(vote)) { @if form.has_signed { "Change your vote" } @else { "Object to it" } } }
+            }
         }
+    }
+}
+
+/// What the reader would sign, and the form for that.
+fn signature(
+    state: &SettledState<'_>,
+    names: &Names<'_>,
+    form: &StopForm<'_>,
+    is_open: bool,
+    is_frozen: bool,
+) -> Markup {
+    let StopForm {
+        plan,
+        subject,
+        is_freeze_only,
+        actions,
+        signing,
+        ..
+    } = form;
+    let revokes = actions.iter().any(|action| action.revokes().is_some());
+    let path = links::stop(&FreezeTarget::Subject((*subject).clone()), *is_freeze_only);
+
+    let fields = html! {
+        div data-stop=(subject) data-freeze-only[*is_freeze_only] {
+            @if *is_freeze_only && is_frozen { input type="hidden" name=(EXTEND) value="on"; }
+            label.field { "What happened? (optional, can never be erased)" textarea name="rationale" rows="2" maxlength="4000" {} }
+        }
+    };
+
+    html! {
+        @for action in actions {
+            @if revokes { h3.label { @if action.revokes().is_some() { "With more than half of the votes" } @else { "With more than a third of the votes" } } }
+            p.lead { strong { (escaped(&words::drafted(state, names, action, &serde_json::Map::new()))) } }
+        }
+        @if KINDS.iter().any(|kind| names.uses(*kind, subject).are_several()) {
+            p.notice.open { "This can't single out one use. To end only one, " a href=(link("/authorizations", subject)) { "propose to revoke that use" } "." }
+        } @else if KINDS.iter().any(|kind| names.versions(&state.standings(), *kind, subject, state.at).are_several()) {
+            p.notice.open {
+                "This stops every version. To end only one, "
+                a href=(link("/authorizations", subject)) { "propose to revoke that version" } "."
+            }
+        }
+
+        p {
+            @if signing.is_for_secretary() {
+                "Call the members" @if is_open { " who have not voted" } ", and ask them to choose Stop next to this system."
+            } @else {
+                @if revokes {
+                    "You vote to stop it. If more than half do so within a day, it is revoked, and stays stopped until the group approves it again."
+                } @else if is_open {
+                    "You approve the freeze that is already proposed."
+                } @else {
+                    "You propose this freeze and approve it."
+                }
+                @if signing.block.is_some() { " Because you operate this server, it is also blocked here at once." }
+            }
+        }
+        @if revokes && !signing.is_for_secretary() {
+            p {
+                "Undoing a revocation takes a new vote on each approval. For a drill or a pause, "
+                a #freeze-only href=(links::freeze(subject)) { "only freeze it for 3 days" } "."
+            }
+        }
+
+        (plan)
+        @for action in actions {
+            @if let Some(rule) = warnings::freeze_rule(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
+        }
+        (signing.form(&path, &fields, "stop it"))
     }
 }
 
@@ -256,7 +308,7 @@ pub fn chooser(names: &Names<'_>, systems: &[System<'_>]) -> Markup {
                 }
             }
             p { button type="submit" { "Continue" } }
-            p { a href="/propose?kind=emergency-freeze&target=*&title=Freeze+everything" { "Freeze everything instead" } }
+            p { a href=(links::stop(&FreezeTarget::Everything, true)) { "Freeze everything instead" } }
         }
     }
 }

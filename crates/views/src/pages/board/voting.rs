@@ -144,9 +144,10 @@ pub fn review_card(card: &Card) -> Markup {
     }
 }
 
-/// One page of the `waiting` votes. The following page starts at `next`, and `review.js` adds it to this one's form.
+/// The open `stops`, and one page of the `waiting` votes. The following page starts at `next`, and `review.js` adds it to this one's form.
 pub fn review(
     signing: &Signing,
+    stops: &[Markup],
     cards: &[Markup],
     has_bulk: bool,
     next: usize,
@@ -172,9 +173,10 @@ pub fn review(
     };
 
     html! {
-        @if cards.is_empty() {
+        @for stop in stops { (stop) }
+        @if cards.is_empty() && stops.is_empty() {
             p.card #nothing-waiting data-waiting="proposals" { "Nothing is waiting for your vote. New proposals appear here by themselves." }
-        } @else {
+        } @else if !cards.is_empty() {
             div.wide { (signing.ballot("/review", &fields)) }
         }
     }

@@ -8,7 +8,7 @@ use crate::wording::offers::deed;
 use crate::wording::progress::OUTGROWN;
 use crate::wording::warnings::{self, Concern};
 use crate::wording::words::capitalized;
-use crate::wording::{model_files, reversals};
+use crate::wording::{model_files, open_stop, reversals};
 use althing::authorization::VoteBrief;
 use althing::internal::citations::Citation;
 use althing::internal::dormant::is_dormant;
@@ -16,6 +16,7 @@ use althing::internal::outgrown::has_other_members;
 use althing::internal::plan::Wish;
 use althing::internal::stale::is_for_one_grant;
 use althing::plan::{Caution, Plan, Prospect};
+use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
 use althing::{Command, NodeId, ProposalId, ProposalKind, State};
 
@@ -120,9 +121,20 @@ impl WordedPlan {
                 warnings::opposed(names, state.proposals.get(*id)?)
             }
             Caution::CouldFreeze(subject) => {
-                let command = reversals::freeze_command(state, subject);
+                let target = FreezeTarget::Subject(subject.clone());
+                let command = open_stop::command(state, &target, true);
                 self.hint(format!("To freeze it, each of you runs: {command}"));
                 "Those who approve this are too few to revoke it, but enough to freeze it meanwhile.".to_owned()
+            }
+            Caution::LeftOut(kind) => {
+                let part = match kind {
+                    ProposalKind::EmergencyFreeze => "freeze",
+                    _ => "revocation",
+                };
+                format!(
+                    "This leaves out the {part}, because you can propose no more today. Ask another member to stop \
+                     it too, and then repeat your stop."
+                )
             }
             Caution::WrongFileList => model_files::WRONG_LIST.to_owned(),
             Caution::BareDigest(digest) => model_files::bare_digest(names, *digest),
@@ -216,11 +228,10 @@ impl WordedPlan {
             Caution::Leftover(_) => {
                 self.suggest_before_lift(other, state, names);
                 if has_entry {
-                    return Some("After the lift, that may run again, and nobody is asked to approve that vote.".to_owned());
+                    return Some("After the lift, it may run again, and that vote can no longer be approved.".to_owned());
                 }
                 format!(
-                    "{} has proposed to {}. That vote, {id}, stays open, but after the lift nobody is asked to \
-                     approve it.",
+                    "{} has proposed to {}. After the lift, that vote, {id}, can no longer be approved.",
                     names.person(other.content.proposer),
                     deed(names, action)
                 )

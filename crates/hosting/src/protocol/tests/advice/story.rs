@@ -222,17 +222,15 @@ impl Story {
 
     /// Runs `work` on the stops as an installation knows them if none is pending.
     pub(super) fn with_stops<T>(&self, work: impl FnOnce(&KnownStops<'_>) -> T) -> T {
-        work(&KnownStops {
-            pool: &Pool::default(),
-            facts: Facts::new(self.state(), self.group.now.next()),
-        })
+        let facts = Facts::new(self.state(), self.group.now.next());
+        work(&KnownStops::new(&Pool::default(), facts))
     }
 
     pub(super) fn plan(&self, member: usize, intent: &Intent) -> Result<Plan, String> {
         let state = self.state();
         let member = self.group.id(member);
         self.with_stops(|stops| {
-            let now = stops.facts.now;
+            let now = self.group.now.next();
             let mut planner = Planner::new(member, now, state.clone(), state.clone(), stops, None);
             planner.plan(intent).map_err(|error| error.to_string())
         })

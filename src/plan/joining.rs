@@ -1,22 +1,24 @@
 //! What `stop` signs: which stops are left to decide, and which open votes it joins so that approvals are not split.
 
 use std::cmp::Reverse;
-use std::collections::BTreeSet;
 
-use crate::protocol::statements::open_stops;
-use althing::internal::plan::check_approval;
-use althing::internal::stale::{
-    AFTER_RELEASE, grants_since, has_grant_since, is_dated_ahead, is_stale,
+use super::dormant::is_moot_stop;
+use super::prospect::check_approval;
+use super::stale::{
+    AFTER_RELEASE, grants_since, has_grant_since, is_dated_ahead, is_stale, stop_target,
 };
-use althing::rules::action::{FreezeTarget, RevocationTerms};
-use althing::rules::state::ProposalState;
-use althing::{
-    Action, Decision, Digest, GrantKind, NodeId, ProposalStatus, Seconds, State, Subject, Timestamp,
-};
+use crate::rules::State;
+use crate::rules::action::{Action, FreezeTarget, RevocationTerms};
+use crate::rules::kind::{Decision, GrantKind};
+use crate::rules::state::{ProposalState, ProposalStatus};
+use crate::values::digest::Digest;
+use crate::values::id::{NodeId, Subject};
+use crate::values::time::{Seconds, Timestamp};
 
 /// The actions that the group still has to decide for `subject` to be frozen or revoked. `kind` is the kind of grant
 /// that the subject's name suggests.
-pub(crate) fn stops_to_sign(
+#[must_use]
+pub fn stops_to_sign(
     kind: GrantKind,
     subject: &Subject,
     revokes: bool,
@@ -32,11 +34,8 @@ pub(crate) fn stops_to_sign(
 
 /// The freeze that the group still has to decide for `wanted` to be frozen. A freeze that is about to end leaves the
 /// members no time to decide, so it does not count as a stop.
-pub(crate) fn freeze_to_sign(
-    wanted: FreezeTarget,
-    state: &State,
-    now: Timestamp,
-) -> Option<Action> {
+#[must_use]
+pub fn freeze_to_sign(wanted: FreezeTarget, state: &State, now: Timestamp) -> Option<Action> {
     let now = now.max(state.now);
     let is_frozen_for_a_day = state.grants.freezes(now).any(|(target, freeze)| {
         let applies = *target == wanted || *target == FreezeTarget::Everything;
@@ -88,41 +87,45 @@ fn revocations(named_kind: GrantKind, subject: &Subject, state: &State) -> Vec<A
     actions
 }
 
-/// The open vote that does at least what `action` does, and has the most approvals.
+/// The open vote for `voter` to approve instead of proposing `action`, other than those in `except`.
 #[must_use]
-pub fn open_stop<'a>(
+pub fn stop_to_join<'a>(
     state: &'a State,
     action: &Action,
-    voter: Option<NodeId>,
-) -> Option<&'a ProposalState> {
-    stop_to_join(state, action, voter, &[], Timestamp::MAX)
-}
-
-/// The open vote to approve instead of proposing `action`, other than those in `except`. The vote must achieve at least
-/// as much as `action`, or any member could capture the approvals with a weaker stop.
-pub(crate) fn stop_to_join<'a>(
-    state: &'a State,
-    action: &Action,
-    voter: Option<NodeId>,
+    voter: NodeId,
     except: &[Digest],
     now: Timestamp,
 ) -> Option<&'a ProposalState> {
     let joinable = state.proposals.open().filter(|vote| {
-        does_as_much(&vote.content.action, action)
-            && !except.contains(&vote.hash)
-            && voter.is_none_or(|voter| vote.electorate.contains_key(&voter))
-            && !is_dated_ahead(vote, state, now)
-            && !has_grant_since(vote, state)
-            && !is_stale(state, &vote.content)
+        !except.contains(&vote.hash)
+            && vote.electorate.contains_key(&voter)
+            && can_join(state, vote, action, now)
     });
+    joinable.max_by_key(|vote| rank(state, vote))
+}
 
-    joinable.max_by_key(|vote| {
-        let age = Reverse((vote.content.created_at, vote.hash));
-        // A newcomer can't vote on an earlier proposal, whose electors may be too few by now.
-        let mut members = state.members.iter();
-        let is_open_to_all = members.all(|(id, _)| vote.electorate.contains_key(&id));
-        (is_open_to_all, state.tally(vote).approve, age)
-    })
+/// Returns whether approving `vote` serves in place of proposing `action`. The vote must achieve at least as much, or
+/// any member could capture the approvals with a weaker stop.
+pub(super) fn can_join(
+    state: &State,
+    vote: &ProposalState,
+    action: &Action,
+    now: Timestamp,
+) -> bool {
+    does_as_much(&vote.content.action, action)
+        && !is_dated_ahead(vote, state, now)
+        && !is_stale(state, &vote.content)
+        && !has_grant_since(vote, state)
+}
+
+/// Every member prefers the vote of the highest rank, so that the approvals gather there: the one with the most
+/// approvals, and then the oldest.
+pub(super) fn rank(state: &State, vote: &ProposalState) -> impl Ord + use<> {
+    // A newcomer can't vote on an earlier proposal, whose electors may be too few by now.
+    let mut members = state.members.iter();
+    let is_open_to_all = members.all(|(id, _)| vote.electorate.contains_key(&id));
+    let age = Reverse((vote.content.created_at, vote.hash));
+    (is_open_to_all, state.tally(vote).approve, age)
 }
 
 fn does_as_much(open: &Action, wanted: &Action) -> bool {
@@ -141,34 +144,71 @@ fn does_as_much(open: &Action, wanted: &Action) -> bool {
     }
 }
 
-/// The open stops that `member` has not voted on, although it approved a twin: an identical stop that was proposed
-/// within a day. Returns none of them once one of the twins has enough approvals.
-pub(crate) fn unsigned_twins(state: &State, member: NodeId, now: Timestamp) -> Vec<&ProposalState> {
-    let is_awaited = |vote: &ProposalState| {
-        let elector = vote.electorate.get(&member);
+/// The votes that `member` still has to approve because it has approved a *twin*: an identical stop that was proposed
+/// within a day. Of each set of twins, only the one of the highest [`rank`] needs the approval, and none does once one
+/// has enough. The votes in `except` can't be recorded, so they are passed over.
+///
+/// Revocations come first, because a freeze needs no approval once they are decided.
+#[must_use]
+pub fn unsigned_twins<'a>(
+    state: &'a State,
+    member: NodeId,
+    except: &[Digest],
+    now: Timestamp,
+) -> Vec<&'a ProposalState> {
+    let takes_approval = |vote: &&ProposalState| {
         vote.content.action.is_stop()
             && now < vote.deadline
+            && !except.contains(&vote.hash)
             && !is_dated_ahead(vote, state, now)
-            && elector.is_some_and(|elector| elector.vote.is_none())
-            && !is_stale(state, &vote.content)
+            && !is_moot_stop(state, vote)
             && check_approval(state, vote).is_ok()
     };
-    let open = state.proposals.open();
-    open.filter(|vote| is_awaited(vote) && is_covered(vote, member, state))
-        .collect()
+    let mut votes = Vec::from_iter(state.proposals.open().filter(takes_approval));
+    votes.sort_by_cached_key(|vote| Reverse(rank(state, vote)));
+
+    let mut served = Vec::new();
+    let mut unsigned = Vec::new();
+    for vote in votes.iter().copied() {
+        // Not every member may approve a revocation from before the latest grant, so those form a set of their own.
+        let set = (&vote.content.action, has_grant_since(vote, state));
+        if served.contains(&set) {
+            continue;
+        }
+        let elector = vote.electorate.get(&member);
+        let may_vote = elector.is_some_and(|elector| elector.vote.is_none());
+        if state.has_approved(vote, member) {
+            served.push(set);
+        } else if may_vote && is_covered(vote, member, except, state) {
+            served.push(set);
+            unsigned.push(vote);
+        }
+    }
+
+    unsigned.retain(|vote| !is_needless_freeze(&vote.content.action, &votes, state));
+    unsigned.sort_by_key(|vote| vote.content.action.revokes().is_none());
+    unsigned
 }
 
-/// The members who have to repeat a stop, because their approvals are split between its twins.
-pub(crate) fn split_approvers(state: &State, now: Timestamp) -> BTreeSet<NodeId> {
-    let electors = open_stops(state).flat_map(|vote| &vote.electorate);
-    let voters = electors.filter(|(_, elector)| elector.vote.is_some());
-    let mut members: BTreeSet<NodeId> = voters.map(|(id, _)| *id).collect();
-    members.retain(|member| !unsigned_twins(state, *member, now).is_empty());
-    members
+/// Returns whether `stop` freezes a subject all of whose grants end by revocations among `votes` that have enough
+/// approvals.
+fn is_needless_freeze(stop: &Action, votes: &[&ProposalState], state: &State) -> bool {
+    let Some(FreezeTarget::Subject(subject)) = stop_target(stop) else {
+        return false;
+    };
+    if stop.revokes().is_some() {
+        return false;
+    }
+    let is_decided = |action: &Action| {
+        let mut twins = votes.iter().filter(|vote| vote.content.action == *action);
+        twins.any(|vote| state.is_decided_early(vote))
+    };
+    let left = revocations(GrantKind::Model, &subject, state);
+    !left.is_empty() && left.iter().all(is_decided)
 }
 
 /// Returns whether the member's latest ballot on a twin of `vote` is an approval that also covers `vote`.
-fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
+fn is_covered(vote: &ProposalState, member: NodeId, except: &[Digest], state: &State) -> bool {
     let action = &vote.content.action;
     let is_twin = |other: &&ProposalState| {
         let earlier = vote.content.created_at.min(other.content.created_at);
@@ -178,7 +218,8 @@ fn is_covered(vote: &ProposalState, member: NodeId, state: &State) -> bool {
     let twins: Vec<_> = state.proposals.identical(action).filter(is_twin).collect();
 
     let has_passed = |twin: &&ProposalState| {
-        twin.status == ProposalStatus::Passed || state.is_decided_early(twin)
+        twin.status == ProposalStatus::Passed
+            || !except.contains(&twin.hash) && state.is_decided_early(twin)
     };
     if twins.iter().any(has_passed) {
         return false;
