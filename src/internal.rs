@@ -145,6 +145,7 @@ pub mod outgrown {
 pub mod plan {
     pub use crate::plan::future::Future;
     pub use crate::plan::intent::{StopMode, Wish};
+    pub use crate::plan::on_call::is_allowed_on_call;
     pub use crate::plan::past::past_of;
     pub use crate::plan::planner::{PlanError, Planner, StopCounter, add_kept};
     pub use crate::plan::prospect::check_approval;

@@ -13,6 +13,7 @@ pub(crate) mod guards;
 pub(crate) mod intent;
 pub(crate) mod joining;
 pub(crate) mod offers;
+pub(crate) mod on_call;
 pub(crate) mod open_stop;
 pub(crate) mod outcome;
 pub(crate) mod outgrown;

@@ -4,6 +4,7 @@
 //! [`OpenStop`], which members join with `althing stop` or on the Stop page.
 
 use super::joining::{can_join, freeze_to_sign, rank, stops_to_sign};
+use super::stale::is_for_one_grant;
 use super::{Prospect, StopMode};
 use crate::authorization::VoteBrief;
 use crate::rules::State;
@@ -11,7 +12,7 @@ use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::{Decision, GrantKind};
 use crate::rules::state::ProposalState;
 use crate::values::id::{NodeId, ProposalId};
-use crate::values::time::Timestamp;
+use crate::values::time::{Seconds, Timestamp};
 
 /// A stop that some members have approved, and that waits for others.
 #[derive(Debug, Clone)]
@@ -22,6 +23,9 @@ pub struct OpenStop {
     pub approvers: Vec<NodeId>,
     /// The members who still have to sign a part, and have neither rejected nor abstained.
     pub awaited: Vec<NodeId>,
+    /// Those of the awaited members who have rejected no stop of the target in the last day. Otherwise one member could
+    /// wake the others again and again.
+    pub to_wake: Vec<NodeId>,
     /// What is left to decide: the freeze, and then a revocation for each kind of grant. It is never empty.
     pub parts: Vec<StopPart>,
     /// True if a freeze covers the target already, or only waits for the host.
@@ -109,7 +113,12 @@ impl OpenStop {
             }
         }
 
+        let mut to_wake = awaited.clone();
+        let objectors = recent_objectors(&target, state, now);
+        to_wake.retain(|member| !objectors.contains(member));
+
         Some(Self {
+            to_wake,
             target,
             approvers,
             awaited,
@@ -171,4 +180,26 @@ const fn is_alive(prospect: &Prospect) -> bool {
 fn has_declined(vote: &ProposalState, member: NodeId) -> bool {
     let cast = vote.electorate.get(&member).and_then(|it| it.vote.as_ref());
     cast.is_some_and(|cast| cast.ballot.content().decision != Decision::Approve)
+}
+
+/// The members who have rejected a stop of the whole target in the last day.
+fn recent_objectors(target: &FreezeTarget, state: &State, now: Timestamp) -> Vec<NodeId> {
+    let is_recent = |at: Timestamp| now < at.saturating_add(Seconds::DAY);
+    let mut objectors = Vec::new();
+    for vote in state.proposals.latest_about(&target.to_string()) {
+        let action = &vote.content.action;
+        if !action.is_stop() || is_for_one_grant(action) {
+            continue;
+        }
+        if !is_recent(vote.deadline) {
+            break;
+        }
+        for cast in vote.electorate.values().filter_map(|it| it.vote.as_ref()) {
+            let ballot = cast.ballot.content();
+            if ballot.decision == Decision::Reject && is_recent(ballot.cast_at) {
+                objectors.push(ballot.voter);
+            }
+        }
+    }
+    objectors
 }

@@ -221,7 +221,9 @@ fn a_lift_answers_every_vote_of_its_incident_whatever_the_wordings() {
             let vote = group.proposal(leftover);
             assert!(is_stale(&group.state, &vote.content));
             assert!(is_dormant(&group.state, vote, group.now));
-            assert!(!is_lost(&group.state, vote, group.now));
+            // Only the revocation of one grant can still be approved, by its id.
+            let is_dead = vote.content.action != revoke_grant(grant);
+            assert_eq!(is_lost(&group.state, vote, group.now), is_dead);
         }
     }
 }

@@ -19,6 +19,7 @@ mod spare;
 mod stopped;
 mod subject;
 mod token;
+mod waking;
 mod work;
 
 use std::io;
@@ -60,6 +61,7 @@ pub use sentences::{advice_on, cause_of_wait};
 pub use stopped::Stopped;
 pub use subject::SubjectStatus;
 pub use token::{Credentials, ExpiringToken, certificate_warning};
+pub use waking::{Channels, WakingChannel};
 pub(crate) use work::LocalWork;
 
 /// Who is asking for the status, and the context that the caller supplies.
@@ -292,11 +294,17 @@ impl<'a> OwnFacts<'a> {
         let lost = work.leases.iter().filter(|it| it.needs_operator);
         let lost_leases = lost.map(|it| it.lease.subject.clone()).collect();
 
-        // The certificate's dates outlast the server that stored them.
+        // What a server has stored about itself outlasts it.
         let mut credentials = inquiry.credentials.clone();
-        credentials
-            .certificate_end
-            .take_if(|_| !points.has_server());
+        if !points.has_server() {
+            credentials.certificate_end = None;
+            credentials.channels = None;
+        }
+        let state = authorizer.state();
+        let has_colleagues = state.members.iter().nth(1).is_some();
+        if !has_colleagues || credentials.channels.is_some() && node.own_member(state).is_none() {
+            credentials.channels = None;
+        }
 
         let is_open =
             |stop: &ConfirmedStop| stop.members.needs_attention() || !stop.on_databases.is_empty();

@@ -367,6 +367,13 @@ impl Service {
         Some(node)
     }
 
+    /// The member whose machine key the server has, or else the one that it signs for. This reads files.
+    pub(crate) fn own_member(&self, state: &State) -> Option<NodeId> {
+        self.node
+            .own_member(state)
+            .or_else(|| self.signs_for(state))
+    }
+
     /// The key of the member that the service signs for.
     pub(crate) fn signer(&self) -> Result<&Mutex<JournaledKey>, HttpError> {
         let off = || HttpError::not_found("signing.off", "this server has no signing key");

@@ -7,4 +7,5 @@ pub(crate) mod health;
 pub(crate) mod mail;
 pub(crate) mod resources;
 pub(crate) mod shared_use;
+pub(crate) mod waking;
 pub(crate) mod webhook;

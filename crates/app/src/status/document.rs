@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::after_stop::AfterStopView;
 use super::alerts::AlertView;
 use super::sentences::statement;
-use super::{ExpiringToken, Status};
+use super::{ExpiringToken, Status, WakingChannel};
 use crate::mail::MailFailure;
 use crate::situation::Situation;
 use crate::webhook::StuckWebhook;
@@ -65,6 +65,9 @@ pub struct StatusDocument<'a> {
     mail_failures: &'a [MailFailure],
     /// Why the webhook takes no deliveries, if it is failing.
     webhook_failure: Option<&'a StuckWebhook>,
+    /// How this server wakes its member when a stop waits for it. Left out unless it serves a member of a larger group.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    wakes_by: Option<Vec<WakingChannel>>,
     /// What people should know about votes and grants.
     notices: Vec<Notice>,
     /// The recorded calls that count as neither allowed nor denied.
@@ -155,6 +158,11 @@ impl Status<'_> {
             expiring_tokens: &self.own.credentials.expiring,
             mail_failures: &self.own.mail_failures,
             webhook_failure: self.own.stuck_webhook.as_ref(),
+            wakes_by: self
+                .own
+                .credentials
+                .channels
+                .map(|it| it.that_wake(state.at)),
             notices: agenda
                 .for_programs()
                 .map(|notice| notice.with_warnings(state, names))

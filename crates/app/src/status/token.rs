@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use super::Channels;
 use althing::Timestamp;
 use althing::values::label::Label;
 use althing_views::layout::time;
@@ -14,6 +15,8 @@ pub struct Credentials {
     pub refused: Vec<ExpiringToken>,
     /// When the certificate expires, if that is soon or has passed.
     pub certificate_end: Option<Timestamp>,
+    /// The server's channels, which are stored with its tokens. `None` if the reader may not open that file.
+    pub channels: Option<Channels>,
     /// Why the tokens can't be read.
     pub unreadable: Option<String>,
 }

@@ -57,10 +57,10 @@ pub struct ServeArgs {
     /// Who may read and submit signed statements.
     #[arg(long, value_name = "WHO", default_value = "tokens")]
     access: Access,
-    /// Sign proposals, votes and withdrawals with this key or member's key, for tokens with the scope `sign`.
+    /// Sign proposals, votes and withdrawals with this key or member's key, for the scopes `sign` and `stop`.
     #[arg(long, value_name = "KEY")]
     sign_as: Option<String>,
-    /// The public URL, including any path prefix, if the server is behind a proxy.
+    /// The public URL, including any path prefix. Peers and the links in messages need it.
     #[arg(long, value_name = "URL", value_parser = crate::address::url::<PublicUrl>)]
     url: Option<PublicUrl>,
     /// Tell the other members which grants are in use or down here, so that voters see what they would stop
@@ -75,10 +75,10 @@ pub struct ServeArgs {
         hide_env_values = true
     )]
     webhook: Option<String>,
-    /// Also post reminders, warnings and other notices to the webhook
+    /// Also post waiting stops, reminders, warnings and other notices to the webhook
     #[arg(long, requires = "webhook")]
     webhook_notices: bool,
-    /// Mail pending votes, decisions and warnings to this address. Repeatable.
+    /// Mail waiting stops, pending votes, decisions and warnings to this address. Repeatable.
     #[arg(long, value_name = "ADDRESS")]
     mail: Vec<MailAddress>,
     /// The sender of mail [default: the SMTP user if that is an address, or the first --mail address]

@@ -29,6 +29,7 @@ pub enum TokenCommand {
         "  althing token create triage-service --scope check
   althing token create board-chair --scope sign --member clinic
   althing token create ci --propose triage
+  althing token create rota --scope stop
   althing token create on-call --operator
   althing token create dashboard --scope read --expires 2040-01-01T00:00:00Z"
     ))]
@@ -46,14 +47,14 @@ pub enum TokenCommand {
 pub struct CreateTokenArgs {
     /// Who the token is for. The name appears in the server's log.
     name: Label,
-    /// Give the token this scope: check, read, submit, record or sign. Repeatable.
+    /// Give the token this scope: check, read, submit, record, sign or stop. Repeatable.
     #[arg(
         long = "scope",
         value_name = "SCOPE",
         required_unless_present_any = ["operator", "propose"]
     )]
     scopes: Vec<TokenScope>,
-    /// The member that a `sign` or --propose token signs for. [default: the member whose key you hold]
+    /// The member that a `sign`, `stop` or --propose token signs for. [default: the member whose key you hold]
     #[arg(long, value_name = "MEMBER")]
     member: Option<String>,
     /// Allow blocking and unblocking subjects on this installation. Includes the token scope `check`.
@@ -91,9 +92,9 @@ struct TokenView {
 impl TokenView {
     fn of(token: ApiToken, binding: &TokenBinding) -> Self {
         Self {
+            scopes: binding.scopes_of(&token),
             id: token.id,
             name: token.name,
-            scopes: token.scopes,
             created_at: token.created_at,
             expires_at: token.expires_at,
             member: binding.member(),
@@ -112,7 +113,7 @@ impl TokenView {
     fn signs_for(&self) -> String {
         match self.member {
             Some(member) => member.short(),
-            None if self.scopes.contains(&TokenScope::Sign) || !self.proposes.is_empty() => {
+            None if self.scopes.iter().any(|it| it.signs()) || !self.proposes.is_empty() => {
                 "not bound yet".to_owned()
             }
             None => String::new(),
@@ -228,8 +229,7 @@ pub fn run(
                 binding = binding.with_proposals_for(subject);
             }
 
-            let new =
-                file.create_bound(create.name.clone(), scopes, create.expires, binding.clone())?;
+            let new = file.create_bound(create.name.clone(), scopes, create.expires, binding)?;
 
             output.note("the token is shown only once: store it where only its user can read it");
             let hint = format!(
@@ -237,7 +237,7 @@ pub fn run(
                 new.token.id
             );
             let report = CreateReport {
-                token: TokenView::of(new.token, &binding),
+                token: TokenView::of(new.token, &new.binding),
                 secret: new.secret,
             };
             output.show(&report).map_err(|failure| failure.hint(hint))?;
@@ -335,11 +335,11 @@ fn member_binding(
     output: &CliOutput,
 ) -> Result<TokenBinding, CliError> {
     let unbound = TokenBinding::default();
-    if !create.scopes.contains(&TokenScope::Sign) && create.propose.is_empty() {
+    if !create.scopes.iter().any(|it| it.signs()) && create.propose.is_empty() {
         return match create.member {
             Some(_) => Err(CliError::usage(
                 "token.member",
-                "--member requires --scope sign or --propose",
+                "--member requires --scope sign, --scope stop or --propose",
             )),
             None => Ok(unbound),
         };

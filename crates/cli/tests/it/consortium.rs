@@ -8,6 +8,7 @@ mod delivery;
 mod following;
 mod hearing;
 mod machine_list;
+mod one_stop;
 mod out_of_touch;
 mod outdated;
 mod pipeline;
@@ -258,8 +259,11 @@ impl Year {
         self.decisions.set(self.decisions.get() + 1);
         for voter in &by[1..] {
             let waiting = self.ok(voter, "status");
+            // A vote that belongs to an open stop is shown as that stop.
+            let is_stop = what.starts_with("revoke-") || what.starts_with("emergency-freeze");
             assert!(
-                waiting.stdout.contains(&id[..8]),
+                waiting.stdout.contains(&id[..8])
+                    || is_stop && waiting.stdout.contains("To join the stop"),
                 "{what}, {voter}: {waiting:#?}"
             );
             status = self.json(voter, &format!("vote {} approve", &id[..8]))["status"].clone();

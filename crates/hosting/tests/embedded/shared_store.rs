@@ -46,7 +46,7 @@ fn a_node_that_has_written_fails_closed_in_an_outage_but_keeps_its_stop() {
 }
 
 #[test]
-fn stops_that_an_outage_has_split_are_reported_and_pass_when_one_is_repeated() {
+fn stops_that_an_outage_has_split_deny_and_pass_when_one_is_repeated() {
     let (mut site, store) = found();
     let nodes = [site.open("ada"), site.open("bo")];
     store.fail(Some(Failure::Outage));
@@ -61,8 +61,9 @@ fn stops_that_an_outage_has_split_are_reported_and_pass_when_one_is_repeated() {
     wait_for("a warning", || {
         warnings
             .try_iter()
-            .find(|text| text.contains("ada has to repeat"))
+            .find(|text| text.contains("split between identical votes"))
     });
+    assert_eq!(is_allowed(&nodes[0]), Some(false));
     assert!(site.revoke(&nodes[0], 0).unwrap().is_stopped());
 }
 

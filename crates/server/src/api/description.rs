@@ -350,9 +350,12 @@ impl Endpoint {
     }
 
     fn describe(&self, generator: &mut SchemaGenerator) -> Value {
-        let scope = self
-            .scope
-            .map(|scope| format!(" Requires the token scope `{scope}`."));
+        let scope = self.scope.map(|scope| match scope {
+            TokenScope::Stop => {
+                " Requires the token scope `sign`, or `stop` for a stop.".to_owned()
+            }
+            _ => format!(" Requires the token scope `{scope}`."),
+        });
         let parameters = self.parameters.iter().filter_map(|it| self.parameter(it));
         let answer = schemas::derive(generator, self.answer);
         let errors = match self.errors {
@@ -371,7 +374,7 @@ impl Endpoint {
             },
             "security": match self.scope {
                 None => json!([]),
-                Some(TokenScope::Sign) => json!([{"bearer": []}]),
+                Some(TokenScope::Sign | TokenScope::Stop) => json!([{"bearer": []}]),
                 // The operator decides whether these routes need a token.
                 Some(_) => json!([{"bearer": []}, {}]),
             },

@@ -13,7 +13,7 @@ use crate::api::records;
 use crate::api::schemas::{inline, of, one_or_list};
 use crate::api::stored::{self, StoredEntry};
 use crate::api::submit;
-use crate::auth::access::TokenScope::{Check, Read, Record, Sign, Submit};
+use crate::auth::access::TokenScope::{Check, Read, Record, Sign, Stop, Submit};
 use crate::http::routes;
 use althing::internal::request::GrantRequest;
 use althing::ledger::signing::ProposalDraft;
@@ -94,13 +94,13 @@ fn proposals() -> Vec<Endpoint> {
         post("submitStatements", "/v1/statements", submit::submit, Submit)
             .says("Adds to the ledger a signed statement, such as `{\"vote\": {…}}`, or a list of them")
             .accepts(one_or_list::<Command>),
-        post("openProposal", "/v1/proposals", submit::propose, Sign)
+        post("openProposal", "/v1/proposals", submit::propose, Stop)
             .says("Signs a proposal for the service's member, and opens it")
             .accepts(of::<ProposalDraft>),
         post("requestProposal", "/v1/proposal-requests", proposal_requests::request, Check)
             .says("Proposes a grant without voting, or finds the proposal that it repeats. Needs a token from `--propose`")
             .accepts(of::<GrantRequest>),
-        post("castVote", "/v1/proposals/{id}/votes", submit::vote, Sign)
+        post("castVote", "/v1/proposals/{id}/votes", submit::vote, Stop)
             .says("Signs a vote for the service's member, and casts it")
             .takes("id")
             .accepts(of::<submit::VoteRequest>),

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use crate::service::Service;
 use crate::tasks::resources::Resources;
 use althing::authorization::{Authorizer, Health};
 use althing::internal::confirmation::Outcome;
@@ -15,8 +16,11 @@ use althing::internal::records::Finding;
 use althing::values::time::Seconds;
 use althing_app::status::{Alert, Cause, Status};
 use althing_hosting::internal::{ClusterStatus, ConfirmedStop, OpenLease};
+use althing_views::SettledState;
 use althing_views::model::notices::Topic;
+use althing_views::pages::links;
 use althing_views::status::StatusView;
+use althing_views::wording::open_stop;
 
 /// The upper bounds of the histogram buckets, in microseconds: a quarter of a millisecond to four seconds.
 const BUCKETS: [u64; 8] = [
@@ -169,6 +173,29 @@ fn series(name: &str, help: &str, all: impl IntoIterator<Item = (String, u64)>) 
         .take(MOST_SERIES)
         .map(|(labels, value)| format!("{name}{{{labels}}} {value}\n"));
     header(&name, "gauge", help) + &String::from_iter(lines)
+}
+
+/// The stops that wait for the server's own member, with what an alert needs to lead a person to them.
+pub(crate) fn waiting_stops(service: &Service, state: &SettledState<'_>) -> String {
+    let mut stops = Vec::new();
+    for stop in state.open_stops() {
+        if !service
+            .own_member(state)
+            .is_some_and(|member| stop.to_wake.contains(&member))
+        {
+            continue;
+        }
+        // All three are printable ASCII, for which Rust's escapes are those of Prometheus.
+        let labels = format!(
+            "subject={:?},command={:?},link={:?}",
+            stop.target.to_string(),
+            open_stop::advice(state, stop).command,
+            service.url.of(&links::open_stop(stop)).unwrap_or_default()
+        );
+        stops.push((labels, 1));
+    }
+    let help = "1 for each stop that waits for this server's member, by `subject`, with the `command` and the `link` that join it.";
+    series("stop_waiting", help, stops)
 }
 
 fn grant_ends(alerts: &[Alert<'_>]) -> String {

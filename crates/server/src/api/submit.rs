@@ -233,6 +233,7 @@ pub(crate) async fn sign(asker: &Asker, intent: Intent) -> Result<SubmitView, Ht
         let intent = intent.unless_repeated();
         let (plan, committed) = loop {
             let plan = node.prepare(member, &intent)?;
+            asker.require_scope_for(&plan, &node.signing_state(plan.at)?)?;
             match node.commit_logged(&mut key, &plan, log) {
                 // Another member's statement came in between. No user has reviewed this plan, so just prepare it again.
                 Err(error) if error.code() == codes::PLAN_CHANGED => {}

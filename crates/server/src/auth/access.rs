@@ -47,16 +47,21 @@ pub enum TokenScope {
     /// Having the server's member propose, vote and withdraw. It includes reading, so that clients can see what they
     /// sign.
     Sign,
+    /// Reading, and having the server's member propose, approve or reject a freeze or a revocation. A token holds it in
+    /// its [binding](crate::tokens::TokenBinding::scopes_of).
+    #[serde(skip_deserializing)]
+    Stop,
 }
 
 impl TokenScope {
     /// All scopes.
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::Check,
         Self::Read,
         Self::Submit,
         Self::Record,
         Self::Sign,
+        Self::Stop,
     ];
 
     /// Its name.
@@ -68,13 +73,28 @@ impl TokenScope {
             Self::Submit => "submit",
             Self::Record => "record",
             Self::Sign => "sign",
+            Self::Stop => "stop",
+        }
+    }
+
+    /// Returns whether it lets a client have the server sign.
+    #[must_use]
+    pub const fn signs(self) -> bool {
+        matches!(self, Self::Sign | Self::Stop)
+    }
+
+    /// The scope to name when a route's is missing. A route that takes `stop` needs `sign` for anything but a stop.
+    pub(crate) const fn to_ask_for(self) -> Self {
+        match self {
+            Self::Stop => Self::Sign,
+            other => other,
         }
     }
 
     fn opens(self, wanted: Self) -> bool {
         let sees = matches!(wanted, Self::Check | Self::Read);
         self == wanted
-            || (self == Self::Sign && sees)
+            || (self.signs() && (sees || wanted == Self::Stop))
             || (matches!(self, Self::Read | Self::Record) && wanted == Self::Check)
     }
 }
@@ -90,7 +110,7 @@ impl FromStr for TokenScope {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         let found = Self::ALL.into_iter().find(|scope| scope.name() == text);
-        found.ok_or("expected check, read, submit, record or sign")
+        found.ok_or("expected check, read, submit, record, sign or stop")
     }
 }
 
@@ -108,7 +128,7 @@ impl AccessMode {
     /// its own machine may add to them.
     const fn admits(self, scope: TokenScope, is_own_machine: bool) -> bool {
         match (self, scope) {
-            (Self::Tokens, _) | (_, TokenScope::Sign) => false,
+            (Self::Tokens, _) | (_, TokenScope::Sign | TokenScope::Stop) => false,
             (Self::Open, TokenScope::Record) => is_own_machine,
             (Self::Open, _) => true,
         }
@@ -130,6 +150,8 @@ pub(crate) struct Client {
     pub(crate) login: Option<(String, Timestamp)>,
     /// True if the client may have the server sign for its member.
     pub(crate) may_sign: bool,
+    /// True if the client may have the server sign stops, and perhaps nothing else.
+    pub(crate) may_stop: bool,
     /// True if the client may see the member's own records, for example because it has a token or is on the same
     /// machine.
     pub(crate) is_own: bool,
@@ -220,6 +242,7 @@ fn missing(service: &Service, scope: TokenScope) -> HttpError {
         return HttpError::busy("server.ending", "the server is shutting down");
     }
 
+    let scope = scope.to_ask_for();
     let message = format!("expected a bearer token with the scope {scope}");
     let hint = match scope {
         TokenScope::Check | TokenScope::Record => {
@@ -244,6 +267,7 @@ pub(crate) fn require(token: &ApiToken, scope: TokenScope) -> Result<(), HttpErr
     }
     let found: Vec<&str> = token.scopes.iter().map(|scope| scope.name()).collect();
     let found = found.join(", ");
+    let scope = scope.to_ask_for();
     let message = format!("expected a token with the scope {scope}, found one with {found}");
     Err(HttpError::new(
         StatusCode::FORBIDDEN,
@@ -284,6 +308,7 @@ pub(crate) fn client(
             token: None,
             login: None,
             may_sign: false,
+            may_stop: false,
             is_own: false,
             person: Person::machine(session),
         });
@@ -304,7 +329,11 @@ pub(crate) fn client(
         None => None,
     };
 
-    if let Some((token, end)) = given {
+    if let Some((mut token, end)) = given {
+        // A check must not wait for a second file.
+        if scope != TokenScope::Check {
+            bindings::add_bound_scopes(service, &mut token);
+        }
         require(&token, scope)?;
         let span = tracing::Span::current();
         // Recorded as strings, so that the log escapes them.
@@ -313,7 +342,8 @@ pub(crate) fn client(
         return Ok(Client {
             id: token.id.as_str().into(),
             login: (end < Timestamp::MAX).then(|| (token.id.clone(), end)),
-            may_sign: bindings::may_sign(service, &token),
+            may_sign: bindings::may_sign(service, &token, TokenScope::Sign),
+            may_stop: bindings::may_sign(service, &token, TokenScope::Stop),
             is_own: true,
             person: Person::named(token.name.as_str()),
             token: Some(token.id),
@@ -344,6 +374,7 @@ pub(crate) fn client(
         token: None,
         login: None,
         may_sign: false,
+        may_stop: false,
         is_own,
         person: Person::default(),
     })

@@ -56,7 +56,10 @@ impl TokenFile {
     fn read_credentials(&self, now: Timestamp) -> Result<Credentials, TokenError> {
         let tokens = self.list()?;
         let uses = self.last_uses()?;
-        let mut credentials = Credentials::default();
+        let mut credentials = Credentials {
+            channels: Some(self.channels()?),
+            ..Credentials::default()
+        };
         if let Ok(Some(Validity { from, until })) = self.certificate()
             && ends_soon(from, until, now)
         {

@@ -73,6 +73,8 @@ pub struct ApiToken {
 pub struct NewToken {
     /// The stored token.
     pub token: ApiToken,
+    /// What is stored beside it.
+    pub binding: TokenBinding,
     /// The whole token.
     pub secret: String,
 }
@@ -180,10 +182,11 @@ impl TokenFile {
     pub fn create_bound(
         &self,
         name: Label,
-        scopes: Vec<TokenScope>,
+        mut scopes: Vec<TokenScope>,
         expires_at: Option<Timestamp>,
-        binding: TokenBinding,
+        mut binding: TokenBinding,
     ) -> Result<NewToken, TokenError> {
+        binding.take_stop_from(&mut scopes);
         let id = random::<4>()?.to_string();
         let secret = new_secret(&id)?.to_string();
         let token = ApiToken {
@@ -205,7 +208,11 @@ impl TokenFile {
             }
             added => added?,
         }
-        Ok(NewToken { token, secret })
+        Ok(NewToken {
+            token,
+            binding,
+            secret,
+        })
     }
 
     fn add(&self, token: &ApiToken, binding: &TokenBinding) -> Result<(), TokenError> {

@@ -33,6 +33,7 @@ use crate::tasks::health;
 use crate::tasks::mail;
 use crate::tasks::resources;
 use crate::tasks::shared_use;
+use crate::tasks::waking::{self, Channel};
 use crate::tasks::webhook;
 use crate::tasks::webhook::Webhook;
 use crate::{MailSettings, ServeError, ServerConfig, following};
@@ -149,12 +150,23 @@ impl Listener {
                 drop(counting.uses(&authorizer));
             }
         });
-        match webhook {
-            Some(webhook) => drop(besides.spawn(webhook::run(Arc::clone(&service), webhook))),
+        waking::note_channels(&service, mail.is_some(), webhook.as_ref());
+        match webhook.map(Arc::new) {
+            Some(webhook) => {
+                if webhook.gets_notices {
+                    let channel = Channel::Webhook(Arc::clone(&webhook));
+                    besides.spawn(waking::run(Arc::clone(&service), channel));
+                }
+                besides.spawn(webhook::run(Arc::clone(&service), webhook));
+            }
             // Without a webhook, clear any failure that the previous server left behind.
             None => webhook::note_outcome(&service.dir, None),
         }
-        if let Some(mail) = mail {
+        if let Some(mail) = mail.map(Arc::new) {
+            besides.spawn(waking::run(
+                Arc::clone(&service),
+                Channel::Mail(Arc::clone(&mail)),
+            ));
             besides.spawn(mail::run(Arc::clone(&service), mail));
         }
 

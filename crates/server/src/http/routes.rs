@@ -28,7 +28,9 @@ use crate::http::slow_bodies;
 use crate::pages;
 use crate::service::{Asker, Service};
 use crate::tasks::resources::Resources;
+use crate::tasks::waking;
 use althing::LedgerId;
+use althing::ledger::clock::system_time;
 use althing_app::status::Status;
 use althing_hosting::internal::{ClusterRole, WRITER_BUSY_HEADER};
 use althing_views::wording::vocabulary::Vocabulary;
@@ -89,6 +91,7 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
 
     let measured = Arc::clone(&service);
     let resources = move || {
+        waking::note_scrape(&measured, system_time());
         let failing = measured.outbox.failing_addresses();
         Ok(metrics::resources(&Resources::of(&measured)) + &metrics::mail(failing))
     };
@@ -102,6 +105,7 @@ pub(crate) async fn metrics(asker: Asker) -> Result<Response, HttpError> {
             let status = Status::of(&situation, inquiry)?;
             let cluster = ClusterRole::of(&service.node).cluster_status();
             Ok(metrics::attention(&status)
+                + &metrics::waiting_stops(&service, &situation.state)
                 + &metrics::waiting(&status.view(Some(u64::MAX)))
                 + &metrics::unjudged(&status.own.unjudged)
                 + &metrics::after_stop(status.own.around_stops.as_deref())

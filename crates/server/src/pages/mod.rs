@@ -77,27 +77,40 @@ fn assets() -> [&'static str; 3] {
 }
 
 /// The data that a page is rendered from.
+#[derive(Clone, Copy)]
 struct PageSource<'a> {
     asker: &'a Asker,
     files: &'a LedgerFiles,
     view: &'a LedgerView,
-    situation: Situation<'a>,
+    situation: &'a Situation<'a>,
     signer: Option<ServerSigner>,
     /// The member that the reader votes as, if the login says so.
     member: Option<NodeId>,
     /// Freezes and revocations with statements that the ledger does not show.
-    pending_stops: Vec<PendingStop>,
+    pending_stops: &'a [PendingStop],
 }
 
 impl<'a> Deref for PageSource<'a> {
     type Target = Situation<'a>;
 
     fn deref(&self) -> &Situation<'a> {
-        &self.situation
+        self.situation
     }
 }
 
 impl PageSource<'_> {
+    /// The source for a page on which only a stop is signed. There, the scope `stop` is enough to sign for the server's
+    /// member.
+    fn for_stop(mut self) -> Self {
+        if let Some(signer) = &mut self.signer
+            && self.asker.client.may_stop
+        {
+            signer.is_reader = true;
+            self.member = Some(signer.node);
+        }
+        self
+    }
+
     /// As the client's access, but a member who is logged in sees what members are mailed.
     fn access(&self) -> Access {
         match self.asker.access() {
@@ -108,11 +121,6 @@ impl PageSource<'_> {
 
     fn visible_work(&self) -> impl WorkInUse {
         self.work_in_use(self.access())
-    }
-
-    /// Whether the reader is a member, the secretary or an operator.
-    fn sees_machines(&self) -> bool {
-        self.asker.require_preparer().is_ok() || self.asker.operator().is_ok()
     }
 
     /// The progress of a freeze or revocation, if it has statements that the ledger does not show yet.
@@ -185,6 +193,7 @@ type MakePage = fn(&PageSource<'_>, &mut Parameters) -> Content;
 pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
     let read = |handler| gated(service, TokenScope::Read, handler);
     let sign = |handler| gated(service, TokenScope::Sign, handler);
+    let on_call = |handler| gated(service, TokenScope::Stop, handler);
     let page = |make: MakePage| {
         read(get(move |asker: Asker, parameters: Parameters| {
             show(asker, parameters, make)
@@ -225,7 +234,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route("/proposals", page(content::proposals))
         .route(
             "/proposals/{id}",
-            read(get(decision)).merge(sign(post(voting::sign_one))),
+            read(get(decision)).merge(on_call(post(voting::sign_one))),
         )
         .route("/proposals/{id}/again", sign(post(proposing::sign_again)))
         .route(
@@ -267,7 +276,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
         .route("/objections", read(post(voting::objections)))
         .route(
             "/propose",
-            page(proposing::page).merge(sign(post(proposing::sign))),
+            page(proposing::page).merge(on_call(post(proposing::sign))),
         )
         .route(
             "/propose/preview",
@@ -290,7 +299,7 @@ pub(crate) fn router(service: &Arc<Service>) -> Router<Arc<Service>> {
             "/drafts/{id}/discard",
             read(post(drafts::discard)).merge(back("/")),
         )
-        .route("/stop", page(stop::page).merge(sign(post(stop::sign))))
+        .route("/stop", page(stop::page).merge(on_call(post(stop::sign))))
         .route("/stop/outcome", read(get(stop::outcome)))
         .route("/plan", read(post(planning::drafts)))
         .route("/stop/block", read(post(stop::block)).merge(back("/stop")))
@@ -455,19 +464,20 @@ async fn with_source(
             .signs_for(&view.state)
             .filter(|_| person.member.is_none() && person.secretary.is_none());
         let is_reader = client.may_sign;
-        let mut source = PageSource {
+        let situation = service.board_situation(&authorizer).for_people();
+        let situation = match it.sees_machines() {
+            true => situation.with_shared_use(),
+            false => situation,
+        };
+        let source = PageSource {
             asker: &it,
             files: &service.files,
             view,
-            situation: service.board_situation(&authorizer).for_people(),
+            situation: &situation,
             signer: signer.map(|node| ServerSigner { node, is_reader }),
             member: person.member.or(signer.filter(|_| is_reader)),
-            pending_stops: PendingStop::all(&service.node, &service.node.report()?),
+            pending_stops: &PendingStop::all(&service.node, &service.node.report()?),
         };
-
-        if source.sees_machines() {
-            source.situation = source.situation.with_shared_use();
-        }
         respond(&source)
     });
     response.await

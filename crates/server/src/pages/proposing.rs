@@ -10,9 +10,11 @@ use crate::codes;
 use crate::error::HttpError;
 use crate::http::parameters::{Parameters, Posted};
 use crate::service::Asker;
+use althing::ProposalKind;
 use althing::internal::outgrown::again;
 use althing::ledger::signing::ProposalDraft;
 use althing::plan::Intent;
+use althing::rules::action::Matter;
 use althing::values::label::Title;
 use althing::{Action, GrantId};
 use althing_views::SettledState;
@@ -30,7 +32,12 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
     if let Some(grant) = parameters.take("review")? {
         return review(source, grant, parameters.take("conclusion")?);
     }
-    Ok(match parameters.take("kind")? {
+    let kind: Option<ProposalKind> = parameters.take("kind")?;
+    let source = &match kind.map(ProposalKind::matter) {
+        Some(Matter::Brake | Matter::Recall) => source.for_stop(),
+        _ => *source,
+    };
+    Ok(match kind {
         Some(kind) => desk(
             source,
             &with_plain_title(source, ProposalForm::from_pairs(kind, parameters.rest())),

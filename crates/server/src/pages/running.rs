@@ -177,7 +177,7 @@ fn processes(leases: &[OpenLease]) -> Vec<Process> {
 
 /// The fold that names the machines, unless the reader is only a guest.
 pub(super) fn process_details(source: &PageSource<'_>, leases: &[OpenLease]) -> Markup {
-    if !source.sees_machines() {
+    if !source.asker.sees_machines() {
         return Markup::default();
     }
     markup::process_details(&processes(leases))

@@ -97,6 +97,7 @@ pub(super) fn offers(
 
 /// The ballot on a stop that only the peers know. An offer links to it while the host is down.
 pub(super) fn pending_vote(source: &PageSource<'_>, id: &str) -> Content {
+    let source = &source.for_stop();
     let with_pending = source.asker.service.node.signing_state(source.state.at)?;
     let state = &SettledState::at_hand(source.state.recorded, &with_pending, source.state.at);
     let vote = find_proposal(state, id)?;
@@ -191,6 +192,7 @@ fn name_of(subject: &Subject) -> Result<SubjectName, HttpError> {
 }
 
 pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Content {
+    let source = &source.for_stop();
     let Some(subject) = parameters.take::<Subject>("subject")? else {
         return Ok(PageContent::titled(
             "Stop a model or agent",

@@ -52,6 +52,10 @@ pub(super) fn decision(source: &PageSource<'_>, parameters: &mut Parameters) -> 
     let Ok(proposal) = find_proposal(state, &id) else {
         return stop::pending_vote(source, &id);
     };
+    let source = &match proposal.content.action.is_stop() {
+        true => source.for_stop(),
+        false => *source,
+    };
     let if_approved = source.if_approved(proposal);
     let mut stopped = source.stopped_by(proposal, source.access());
     let stop = running::of(source, proposal, &stopped)?;

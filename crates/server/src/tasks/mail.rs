@@ -1,6 +1,6 @@
 //! Mail about the timeline's new notices and about the server itself.
 //!
-//! One task sends all mail, in rounds. Each message goes to a single address, and delivery is tracked per address, so a
+//! One task sends all mail, in rounds, except that about [waiting stops](super::waking). Each message goes to a single address, and delivery is tracked per address, so a
 //! retry sends no duplicates to other recipients.
 
 mod letter;
@@ -12,6 +12,7 @@ mod owners;
 mod sendmail;
 mod smtp;
 mod subscribers;
+mod waking;
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -83,8 +84,7 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 const HEAD_START: Duration = Duration::from_secs(2);
 
 /// Mails new notices and warnings for as long as the service runs.
-pub(crate) async fn run(service: Arc<Service>, mail: MailSettings) {
-    let mail = Arc::new(mail);
+pub(crate) async fn run(service: Arc<Service>, mail: Arc<MailSettings>) {
     let mut news = service.news.head.subscribe();
     loop {
         news.borrow_and_update();
@@ -190,6 +190,7 @@ impl MailSettings {
         let log = MailLog::read(&service.dir)?;
         let recipient = Recipient {
             member: service.signs_for(news.state),
+            woken_for: service.own_member(news.state),
             gets_everything: true,
             gets_drafts: true,
             gets_alerts: true,
@@ -235,6 +236,7 @@ impl MailSettings {
                 .any(|listed| listed.eq_ignore_ascii_case(address));
             let recipient = Recipient {
                 member: is_member.then_some(person),
+                woken_for: is_member.then_some(person),
                 gets_everything: is_listed || !is_member,
                 gets_drafts: is_member,
                 gets_alerts: is_listed,
@@ -289,7 +291,7 @@ impl MailSettings {
             .try_for_each(|address| self.send(service, address, &mail))
     }
 
-    fn send(&self, service: &Service, to: &str, mail: &Mail) -> Result<(), HttpError> {
+    pub(super) fn send(&self, service: &Service, to: &str, mail: &Mail) -> Result<(), HttpError> {
         // Many providers let an account send only under its own address.
         let account = service.smtp_relay.as_ref().and_then(SmtpRelay::account);
         let sender = service.mail_from.as_ref().or(account.as_ref());
@@ -307,7 +309,7 @@ impl MailSettings {
 
 /// Runs `delivery` on a scoped thread, and waits up to `HEAD_START` for it. Relays limit concurrent connections, so
 /// messages normally go out one at a time, but a delivery that hangs does not hold up the rest.
-fn start_delivery<'s>(scope: &'s Scope<'s, '_>, delivery: impl FnOnce() + Send + 's) {
+pub(super) fn start_delivery<'s>(scope: &'s Scope<'s, '_>, delivery: impl FnOnce() + Send + 's) {
     let (running, ended) = mpsc::channel::<()>();
     let started = thread::Builder::new().spawn_scoped(scope, move || {
         delivery();

@@ -10,7 +10,7 @@ use std::time::{Duration, SystemTime};
 use aws_lc_rs::{hmac, rand};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
 
 use crate::api::history;
@@ -19,6 +19,7 @@ use crate::blocking::blocking;
 use crate::error::HttpError;
 use crate::service::Service;
 use crate::tasks::health;
+use crate::tasks::waking::{Page, PageKind};
 use althing::internal::{files, side_files};
 use althing::ledger::LedgerView;
 use althing::ledger::clock::system_time;
@@ -29,7 +30,8 @@ use althing_app::status::Status;
 use althing_app::webhook::{WebhookCursor, WebhookFailure};
 use althing_hosting::internal::Replication;
 use althing_hosting::{HostError, HttpReceiver};
-use althing_views::model::notices::{self, Notice};
+use althing_views::SettledState;
+use althing_views::model::notices::{self, Notice, Topic};
 use althing_views::summary::EventSummary;
 use althing_views::text::escaped;
 use althing_views::wording::vocabulary::Vocabulary;
@@ -53,6 +55,15 @@ const PAUSES: [Duration; 2] = [Duration::from_secs(1), Duration::from_secs(300)]
 const LONGEST_RETRY: Duration = Duration::from_secs(24 * 3_600);
 
 const NOT_TAKEN: &str = "webhook.not-taken";
+
+/// The most stops that the text of one post describes.
+const MOST_STOPS: usize = 10;
+
+/// A request that is ready to be signed and sent.
+pub(super) struct Post {
+    id: String,
+    body: String,
+}
 
 /// Why delivery stopped.
 enum Failure {
@@ -92,7 +103,7 @@ pub(crate) struct Webhook {
     key: hmac::Key,
     dir: PathBuf,
     /// A receiver that has not asked for notices may rely on every request having an entry.
-    gets_notices: bool,
+    pub(crate) gets_notices: bool,
 }
 
 impl Webhook {
@@ -217,24 +228,80 @@ impl Webhook {
         let Situation { state, names, .. } = &situation;
         let now = state.at;
         let inquiry = service.inquiry(Access::Own, None, Vocabulary::Board(names));
-        let notices = Status::of(&situation, inquiry)?.agenda().for_webhook();
+        let mut notices = Status::of(&situation, inquiry)?.agenda().for_webhook();
+        // A member's server posts a waiting stop through `waking`, and only while it waits for that member.
+        if service.own_member(state).is_some() {
+            notices.retain(|notice| notice.topic != Topic::Stop);
+        }
 
         let notices = Vec::from_iter(&notices);
         let known = notices::known(state, &notices, taken.as_ref());
         let taken = taken.get_or_insert_with(|| known.clone());
 
         for notice in notices::unsent(&notices, Some(taken)) {
-            let id = format!(
-                "{}-notice-{}",
-                state.ledger,
-                Digest::of(notice.key.as_bytes())
-            );
+            let id = notice_id(state, &notice.key);
             let worded = notice.with_warnings(state, names);
-            self.tell(&id, &notice_payload(service, state, &worded, now))?;
+            self.tell(
+                &id,
+                &notice_payload(service, state, &worded, now).to_string(),
+            )?;
             taken.insert(notice.key.clone());
         }
         *taken = known;
         Ok(())
+    }
+
+    /// One post for all of a page's notices, with the first as its `notice`. `None` if there are none.
+    pub(super) fn waking_post(
+        service: &Service,
+        state: &SettledState<'_>,
+        page: &Page,
+        notices: &[Notice],
+    ) -> Option<Post> {
+        let (first, others) = notices.split_first()?;
+        let lead = match page.kind {
+            PageKind::First => "URGENT: ",
+            PageKind::Repeat => "URGENT, still waiting: ",
+            PageKind::Last => "",
+        };
+        let mut lines = Vec::new();
+        for notice in notices.iter().take(MOST_STOPS) {
+            let mut line = chat_text(&format!("{lead}{}. {}", notice.headline, notice.detail));
+            // The link has no member's text, and must work as it stands.
+            if let Some(link) = service.url.of(&notice.link()) {
+                line += &format!(" {link}");
+            }
+            lines.push(line);
+        }
+        if notices.len() > MOST_STOPS {
+            lines.push(format!("And {} more.", notices.len() - MOST_STOPS));
+        }
+
+        let mut payload = notice_payload(service, state, first, state.at);
+        payload["text"] = json!(lines.join("\n"));
+        payload["data"]["urgent"] = json!(page.kind != PageKind::Last);
+        payload["data"]["other_notices"] = json!(others);
+        Some(Post {
+            id: notice_id(state, &page.id),
+            body: payload.to_string(),
+        })
+    }
+
+    /// Sends a post about waiting stops. It fails with the least time to wait before a retry.
+    pub(super) fn wake(&self, post: &Post) -> Result<(), Duration> {
+        let (error, wait) = match self.tell(&post.id, &post.body) {
+            Ok(()) => return Ok(()),
+            Err(Failure::Gone) => return Err(LONGEST_RETRY),
+            Err(Failure::Retry(error, wait)) => (error, wait),
+            Err(Failure::Notice(error)) => (error, Duration::ZERO),
+        };
+        let HttpError { code, detail, .. } = error;
+        tracing::warn!(
+            code,
+            detail,
+            "the notice of a stop was not delivered to the webhook"
+        );
+        Err(wait)
     }
 
     fn tell(&self, id: &str, body: &str) -> Result<(), Failure> {
@@ -296,7 +363,11 @@ fn payload(service: &Service, state: &State, entry: &Entry) -> String {
     payload.to_string()
 }
 
-fn notice_payload(service: &Service, state: &State, notice: &Notice, now: Timestamp) -> String {
+fn notice_id(state: &State, key: &str) -> String {
+    format!("{}-notice-{}", state.ledger, Digest::of(key.as_bytes()))
+}
+
+fn notice_payload(service: &Service, state: &State, notice: &Notice, now: Timestamp) -> Value {
     let headline = notice.headline.trim_end_matches('.');
     let text = format!(
         "{}: {headline} ({}: {}). {}",
@@ -307,14 +378,13 @@ fn notice_payload(service: &Service, state: &State, notice: &Notice, now: Timest
     );
     let place = service.url.of(&notice.link());
     let place = place.unwrap_or_else(|| format!("Proposal {}", notice.proposal_id.short()));
-    let payload = json!({
+    json!({
         "type": format!("notice.{}", notice.topic.name()),
         "timestamp": now,
         "text": chat_text(text.trim_end()),
         "attachments": [{"fallback": place, "text": place}],
         "data": {"ledger": state.ledger, "notice": notice, "proposal_id": notice.proposal_id},
-    });
-    payload.to_string()
+    })
 }
 
 /// Members' text must not mention a whole channel or disguise a link in Slack or Mattermost.
@@ -377,8 +447,7 @@ pub(crate) fn note_outcome(dir: &Path, failure: Option<WebhookFailure>) {
 }
 
 /// Posts new entries and notices for as long as the service runs.
-pub(crate) async fn run(service: Arc<Service>, webhook: Webhook) {
-    let webhook = Arc::new(webhook);
+pub(crate) async fn run(service: Arc<Service>, webhook: Arc<Webhook>) {
     let mut news = service.news.head.subscribe();
     let [first, longest] = PAUSES;
     let mut pause = first;

@@ -11,7 +11,7 @@ use althing_server::tokens::TokenBinding;
 use super::harness::{Answer, Group, Server};
 
 /// Axum can't list a router's paths, so those outside the OpenAPI document are taken from the source.
-fn paths(server: &Server) -> BTreeSet<String> {
+pub fn paths(server: &Server) -> BTreeSet<String> {
     let source = include_str!("../../src/pages/mod.rs");
     let undescribed = source
         .split('"')

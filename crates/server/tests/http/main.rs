@@ -23,6 +23,7 @@ mod harness;
 mod lifecycle;
 mod lists;
 mod logins;
+mod on_call;
 mod one_approval;
 mod outside;
 mod owners;

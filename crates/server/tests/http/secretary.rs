@@ -127,9 +127,11 @@ fn only_members_are_told_of_their_vote() {
         let page = sam.get(path).is(200).text();
         assert!(page.contains(for_secretary) && !page.contains(for_member));
     };
-    check_stop_page("You propose this freeze", "Call the members, and ask");
-    group.open(actions::freeze("triage", 3));
-    check_stop_page("You approve the freeze", "members who have not voted");
+    check_stop_page("You vote to freeze", "Call the members, and ask");
+    let freeze = group.open(actions::freeze("triage", 3));
+    let ballot = group.ballot(1, freeze, althing::Decision::Approve);
+    group.ledger.submit(ballot).unwrap();
+    check_stop_page("You vote to freeze", "members who have not voted");
     assert!(!sam.get("/hosting").is(200).text().contains("to take part"));
 }
 

@@ -47,6 +47,8 @@ pub enum Topic {
     Expiring,
     ReviewDue,
     Starting,
+    /// An open stop has passed or ended. Only those who were woken for it get this.
+    StopEnded,
     Decided,
 }
 
@@ -73,6 +75,7 @@ impl Topic {
             Self::Expiring => ("grant_expiring", "Expiring soon"),
             Self::ReviewDue => ("review_due", "Reviews due"),
             Self::Starting => ("grant_starting", "Starting soon"),
+            Self::StopEnded => ("stop_ended", "The stop waits no longer"),
             Self::Decided => ("decided", "Recently decided"),
         }
     }

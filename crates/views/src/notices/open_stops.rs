@@ -7,12 +7,15 @@ use crate::SettledState;
 use crate::links;
 use crate::model::notices::{Notice, OBJECTION, Topic};
 use crate::model::sections::Urgency;
+use crate::model::stop_in_force::stop_in_force;
 use crate::wording::names::Names;
 use crate::wording::open_stop;
 use crate::wording::reasons::quoted;
 use althing::NodeId;
+use althing::authorization::Authorizer;
 use althing::internal::offers::OpenStop;
 use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
 
 impl Notice {
     /// The notice of an open stop. It has a button unless `reader` is a member who has nothing left to sign.
@@ -56,6 +59,47 @@ impl Notice {
                 "Stop it"
             };
             notice.offer(label, links::open_stop(stop));
+        }
+        Some(notice)
+    }
+
+    /// Says what has become of a stop that is no longer open.
+    pub fn of_ended_stop(
+        state: &SettledState<'_>,
+        names: &Names<'_>,
+        stop: &OpenStop,
+    ) -> Option<Self> {
+        let name = names.target(&stop.target);
+        let main = stop.parts.last()?;
+        let recorded = stop_in_force(state, &main.action);
+        let mut pending = Vec::from_iter(state.denials.iter().flat_map(Authorizer::pending));
+        pending.retain(|denial| denial.target == stop.target);
+
+        let is_revoked = recorded.is_some_and(|vote| vote.content.action.revokes().is_some())
+            || pending
+                .iter()
+                .any(|denial| denial.reason == CheckReason::Revoked);
+        let (headline, detail) = if is_revoked {
+            (format!("{name} is revoked"), "The stop has passed.")
+        } else if recorded.is_none() && pending.is_empty() {
+            (
+                format!("{name} is not stopped"),
+                "The stop has ended without passing.",
+            )
+        } else if stop.is_freeze_only() {
+            (format!("{name} is frozen"), "The stop has passed.")
+        } else {
+            (
+                format!("{name} is only frozen"),
+                "The vote to revoke it has ended without passing.",
+            )
+        };
+
+        let mut notice = Self::bare(Topic::StopEnded, "as of", main.vote, state.at, headline);
+        notice.key = format!("stop-ended:{} {}", stop.target, stop.since);
+        notice.detail = format!("{detail} It needs no further signature.");
+        if let FreezeTarget::Subject(subject) = &stop.target {
+            notice.subject = Some(subject.clone());
         }
         Some(notice)
     }

@@ -74,8 +74,9 @@ fn a_vote_that_is_abandoned_or_lost_waits_for_nobody() {
         let notices = Timeline::for_notices(&state).notices(&Names::of(&state));
         let has = |topic| notices.iter().any(|notice| notice.topic == topic);
         let is_awaited = proposal(&group, id).votes[4].is_awaited;
+        let asks = has(Topic::Vote) || has(Topic::Stop);
         assert_eq!(
-            [is_awaited, has(Topic::Vote), has(Topic::Reminder)],
+            [is_awaited, asks, has(Topic::Reminder)],
             [is_waiting; 3],
             "{approving:?} approve, {rejecting:?} reject"
         );

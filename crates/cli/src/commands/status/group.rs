@@ -117,6 +117,10 @@ impl CommandReport for StatusReport<'_> {
         text.gap().append(self.enforcement(&enforced));
         text.gap()
             .append(items::refused(names, &refused, Detail::Brief));
+        let channels = self.status.own.credentials.channels;
+        if let Some(note) = channels.and_then(|it| it.note(self.status.situation.state.at)) {
+            text.gap().line(note);
+        }
         text.to_string()
     }
 }

@@ -106,7 +106,7 @@ impl SignedStop<'_, '_> {
         text
     }
 
-    /// What the members whose approvals are missing have to run, and by when.
+    /// What the members whose approvals are missing have to run, and by when. No server can vouch that they have woken.
     fn call_to_others(&self, outcome: &StopSummary, state: &State) -> Option<String> {
         let open = outcome
             .stops
@@ -130,11 +130,11 @@ impl SignedStop<'_, '_> {
             .or_else(|| freeze_end(state, &outcome.subject));
         Some(match freeze_end.filter(|end| *end < deadline) {
             Some(end) => format!(
-                "Before the freeze ends on {}, they have to run: {command}",
+                "Call them now. Before the freeze ends on {}, they have to run: {command}",
                 layout::time(end)
             ),
             None => format!(
-                "They have until {} to run: {command}",
+                "Call them now. They have until {} to run: {command}",
                 layout::time(deadline)
             ),
         })

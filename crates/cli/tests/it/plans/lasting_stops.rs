@@ -320,3 +320,18 @@ fn a_grant_is_restored_only_once_and_not_after_the_group_has_moved_on() {
     pass(&place, "authorize-model triage --version 3");
     assert_eq!(way_back(&place, "triage"), [""; 0]);
 }
+
+#[test]
+fn a_member_whose_budget_is_spent_still_casts_the_deciding_ballot() {
+    let place = five_members();
+    pass(&place, "authorize-model triage");
+    let routine = |number| format!("propose authorize-model m{number} --title T --as ada --json");
+    let mut codes = (0..=100).map(|number| place.run(&routine(number)).json());
+    assert!(codes.any(|answer| answer.to_string().contains("member.budget")));
+
+    stop(&place, "triage --freeze", "bea", 3);
+    let ran = place.run("stop triage --reason Unsafe --as ada").exits(0);
+    let screen = ran.stdout + &ran.stderr;
+    assert!(screen.contains("leaves out the revocation"), "{screen}");
+    assert_eq!(reason(&place, "triage"), "frozen");
+}

@@ -182,7 +182,7 @@ fn only_twins_that_are_meant_at_the_same_time_add_up() {
 
 #[test]
 fn stops_that_differ_and_one_members_twins_do_not_add_up() {
-    for (second, action) in [(2, freeze("x", 4)), (2, revoke("x")), (1, freeze("x", 3))] {
+    for (second, action) in [(2, freeze("x", 2)), (2, revoke("x")), (1, freeze("x", 3))] {
         let mut group = group(3);
         say(&mut group, 1, freeze("x", 3));
         say(&mut group, second, action);

@@ -7,6 +7,8 @@ use crate::auth::tokens::{ApiToken, TokenBinding, TokenError};
 use crate::codes;
 use crate::error::HttpError;
 use crate::service::{Asker, Service};
+use althing::internal::plan::is_allowed_on_call;
+use althing::plan::Plan;
 use althing::{NodeId, State};
 
 impl Asker {
@@ -69,6 +71,19 @@ impl Asker {
         ))
     }
 
+    /// Refuses a plan that takes more than the scope `stop`, unless the client has `sign`.
+    pub(crate) fn require_scope_for(&self, plan: &Plan, state: &State) -> Result<(), HttpError> {
+        if self.client.may_sign || is_allowed_on_call(plan, state) {
+            return Ok(());
+        }
+        let message = "the scope stop can only propose, approve or reject a freeze or a revocation, and can't change \
+            an approval that the member has given";
+        Err(
+            HttpError::new(StatusCode::FORBIDDEN, codes::ACCESS_SCOPE, message)
+                .hint("ask someone who holds the member's key, or has the scope sign"),
+        )
+    }
+
     pub(crate) fn token(&self) -> Result<Option<ApiToken>, HttpError> {
         match &self.client.token {
             Some(id) => find(&self.service, |token| token.id == *id),
@@ -77,10 +92,19 @@ impl Asker {
     }
 }
 
+/// If the bindings can't be read, the token keeps only its own scopes.
+pub(super) fn add_bound_scopes(service: &Service, token: &mut ApiToken) {
+    if token.scopes.contains(&TokenScope::Read)
+        && let Ok(binding) = service.tokens.binding(token)
+    {
+        token.scopes = binding.scopes_of(token);
+    }
+}
+
 /// Whether pages should offer to sign. [`Asker::require_member`] makes the actual decision.
-pub(super) fn may_sign(service: &Service, token: &ApiToken) -> bool {
+pub(super) fn may_sign(service: &Service, token: &ApiToken, scope: TokenScope) -> bool {
     let signer = || service.signs_for(&service.ledger.last_view()?.state);
-    token.opens(TokenScope::Sign)
+    token.opens(scope)
         && (service.tokens.binding(token))
             .is_ok_and(|binding| binding.member().is_none_or(|owner| Some(owner) == signer()))
 }

@@ -179,6 +179,7 @@ pub(super) fn client(
     tracing::Span::current().record("client", name.as_str());
 
     if !scopes.iter().any(|held| held.opens(scope)) {
+        let scope = scope.to_ask_for();
         let message = format!("{name} does not have the {scope} permission on this server");
         return Err(
             HttpError::new(StatusCode::FORBIDDEN, codes::ACCESS_SCOPE, message)
@@ -191,6 +192,7 @@ pub(super) fn client(
         token: None,
         login: person.key.and(login),
         may_sign: scopes.contains(&TokenScope::Sign),
+        may_stop: scopes.iter().any(|held| held.signs()),
         is_own,
         person,
     }))
@@ -210,6 +212,11 @@ impl Asker {
             "access.member",
             message,
         ))
+    }
+
+    /// Whether the client is a member, the secretary or an operator. It reads the disk.
+    pub(crate) fn sees_machines(&self) -> bool {
+        self.require_preparer().is_ok() || self.operator().is_ok()
     }
 
     /// The name of the secretary who is asking.

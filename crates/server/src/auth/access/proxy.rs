@@ -27,7 +27,7 @@ impl FromStr for ProxyRule {
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
         const EXPECTED: &str = "expected user:EMAIL=SCOPES or group:NAME=SCOPES, where SCOPES is a \
-            comma-separated list of check, read, submit, record, sign and operator";
+            comma-separated list of check, read, submit, record, sign, stop and operator";
 
         let (who, permissions) = text.rsplit_once('=').ok_or(EXPECTED)?;
         let (kind, name) = who.split_once(':').ok_or(EXPECTED)?;

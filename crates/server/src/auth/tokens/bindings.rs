@@ -1,10 +1,10 @@
 //! Which member a token signs for, what it may do beyond its scopes, and when it was last used.
 //!
 //! ```text
-//! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator", "proposes"}}, "used_at": {SHA256: TIME}}
+//! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator", "proposes", "stops"}}, "used_at": {SHA256: TIME}}
 //! ```
 //!
-//! It also has `signs_as` and `certificate`, which describe the server. Earlier releases drop them when they rewrite it.
+//! It also has `signs_as`, `certificate` and `channels`, which describe the server. Earlier releases drop them when they rewrite it.
 //!
 //! This is a separate file because released servers reject unknown fields in `tokens.json`.
 
@@ -14,9 +14,11 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 
 use super::{ApiToken, TokenError, TokenFile, read_private, write_private};
+use crate::TokenScope;
 use crate::http::tls::Validity;
 use althing::internal::side_files::TOKEN_BINDINGS;
 use althing::{Digest, NodeId, Subject, Timestamp};
+use althing_app::status::Channels;
 
 const FILE: &str = TOKEN_BINDINGS.name();
 const VERSION: u32 = 1;
@@ -29,6 +31,9 @@ pub struct TokenBinding {
     /// Earlier releases drop this field when they rewrite the file, which leaves a token that can only check.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     proposes: BTreeSet<Subject>,
+    /// Earlier releases would call `tokens.json` damaged if it had the scope `stop`. To them, the token only reads.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    stops: bool,
 }
 
 impl TokenBinding {
@@ -51,6 +56,27 @@ impl TokenBinding {
     pub fn with_proposals_for(mut self, subject: Subject) -> Self {
         self.proposes.insert(subject);
         self
+    }
+
+    /// Moves the scope `stop` into the binding, and leaves `read` in its place.
+    pub(super) fn take_stop_from(&mut self, scopes: &mut Vec<TokenScope>) {
+        if scopes.contains(&TokenScope::Stop) {
+            self.stops = true;
+            scopes.retain(|scope| ![TokenScope::Stop, TokenScope::Read].contains(scope));
+            scopes.push(TokenScope::Read);
+        }
+    }
+
+    /// The scopes that a token with this binding has.
+    #[must_use]
+    pub fn scopes_of(&self, token: &ApiToken) -> Vec<TokenScope> {
+        let mut scopes = token.scopes.clone();
+        for scope in &mut scopes {
+            if self.stops && *scope == TokenScope::Read {
+                *scope = TokenScope::Stop;
+            }
+        }
+        scopes
     }
 
     /// The subjects for which the token can have grants proposed.
@@ -86,6 +112,9 @@ struct Content {
     /// The validity of the certificate that the server last had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     certificate: Option<Validity>,
+    /// The channels that the server last had.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    channels: Option<Channels>,
 }
 
 impl TokenFile {
@@ -169,6 +198,20 @@ impl TokenFile {
         self.change_bindings(|content| content.certificate = validity)
     }
 
+    pub(crate) fn channels(&self) -> Result<Channels, TokenError> {
+        Ok(self.bindings()?.channels.unwrap_or_default())
+    }
+
+    pub(crate) fn change_channels(&self, change: impl Fn(&mut Channels)) -> Result<(), TokenError> {
+        let stored = self.channels()?;
+        let mut changed = stored;
+        change(&mut changed);
+        if changed == stored {
+            return Ok(());
+        }
+        self.change_bindings(|content| change(content.channels.get_or_insert_default()))
+    }
+
     /// Removes what is stored about the tokens that no longer exist.
     pub(super) fn drop_unused_bindings(&self) -> Result<(), TokenError> {
         self.change_bindings(|_| {})
@@ -198,6 +241,7 @@ impl TokenFile {
                 used_at: BTreeMap::new(),
                 signs_as: None,
                 certificate: None,
+                channels: None,
             }),
             Some(content) if content.version == VERSION => Ok(content),
             Some(Content { version, .. }) => Err(TokenError::Malformed {

@@ -17,7 +17,7 @@ const URGENT: [(&str, &str); 3] = [
     ("X-Priority", "1"),
 ];
 
-pub(super) struct Mail {
+pub(in crate::tasks) struct Mail {
     /// Determines the Message-ID, which lets a mailbox drop the duplicate if an attempt that seemed to fail was
     /// delivered.
     pub(super) identity: String,

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::letter::{Letter, Rank};
+use super::waking;
 use crate::PublicUrl;
 use crate::board::drafts::Draft;
 use crate::pages::drafts;
@@ -45,6 +46,8 @@ pub(super) struct News<'a> {
 pub(super) struct Recipient {
     /// The member whose vote is "your vote".
     pub(super) member: Option<NodeId>,
+    /// The member for whom the recipient is woken, in mails of their own, when a stop waits.
+    pub(super) woken_for: Option<NodeId>,
     /// Whether the recipient follows the whole group, rather than only what concerns the member.
     pub(super) gets_everything: bool,
     pub(super) gets_drafts: bool,
@@ -62,6 +65,11 @@ impl News<'_> {
         for (notice, is_repeat) in self.agenda.news().chain(decisions) {
             let is_own = recipient.member.is_some_and(|it| notice.concerns(it));
             if !is_own && !recipient.gets_everything {
+                continue;
+            }
+            if let (Some(_), Some(member)) = (&notice.stop, recipient.woken_for)
+                && (notice.topic == Topic::Stop || !notice.concerns(member))
+            {
                 continue;
             }
             // Members hear of an outage, but not of work that is only about to stop.
@@ -309,12 +317,7 @@ impl News<'_> {
     /// An urgent notice in a subject line.
     fn alarm(&self, notice: &Notice) -> Headline {
         if let Some(stop) = &notice.stop {
-            let doing = if stop.is_freeze_only() {
-                "freezing"
-            } else {
-                "stopping"
-            };
-            return format!("vote on {doing} {}", self.names.target(&stop.target)).into();
+            return waking::headline(self.names, stop);
         }
         let Some(vote) = self.state.proposals.get(notice.proposal_id) else {
             return notice.headline.clone().into();
@@ -337,9 +340,7 @@ impl News<'_> {
 
     fn describe(&self, notice: &Notice) -> String {
         if notice.stop.is_some() {
-            let opening = format!("{} (until: {}).", notice.headline, moment(notice.at));
-            let link = self.link("", &notice.link());
-            return format!("{}\n{}\n{link}", escaped(&opening), escaped(&notice.detail));
+            return waking::describe(self.url, notice);
         }
         let is_card_alone = matches!(
             notice.topic,

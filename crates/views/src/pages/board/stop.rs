@@ -29,6 +29,8 @@ use althing::{Action, NodeId, ProposalId, State, Subject};
 /// Beyond this many systems, searching is quicker than choosing from a list.
 const CHOICES: usize = 100;
 
+const CALL_THE_OTHERS: &str = "Call the other members now, because they may not have been woken.";
+
 /// The field which says that the page showed the system as frozen already.
 pub const EXTEND: &str = "extend";
 
@@ -128,6 +130,9 @@ pub fn around_ballot(
         return ballot;
     };
     let is_awaited = reader.is_none_or(|reader| stop.awaited.contains(&reader));
+    if !is_awaited && reader.is_some_and(|reader| stop.approvers.contains(&reader)) {
+        return html! { p { (CALL_THE_OTHERS) } (ballot) };
+    }
     if !is_awaited || stop.target == FreezeTarget::Everything {
         return ballot;
     }
@@ -179,7 +184,7 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
             @if form.has_signed {
                 p #signed role="status" {
                     strong { "You have signed." }
-                    @if open.is_some() { " Call the other members, because the vote is open for only one day." }
+                    @if open.is_some() { " " (CALL_THE_OTHERS) }
                 }
             } @else {
                 (signature(state, names, form, open.is_some(), frozen_until.is_some()))
@@ -243,10 +248,8 @@ fn signature(
             } @else {
                 @if revokes {
                     "You vote to stop it. If more than half do so within a day, it is revoked, and stays stopped until the group approves it again."
-                } @else if is_open {
-                    "You approve the freeze that is already proposed."
                 } @else {
-                    "You propose this freeze and approve it."
+                    "You vote to freeze it."
                 }
                 @if signing.block.is_some() { " Because you operate this server, it is also blocked here at once." }
             }
@@ -262,7 +265,7 @@ fn signature(
         @for action in actions {
             @if let Some(rule) = warnings::freeze_rule(state, names, action, state.at) { p.notice.open { (escaped(&rule)) } }
         }
-        (signing.form(&path, &fields, "stop it"))
+        (signing.form(&path, &fields, if *is_freeze_only { "freeze it" } else { "stop it" }))
     }
 }
 
