@@ -3,6 +3,7 @@
 from pathlib import Path
 
 import lasting
+import leftovers
 import oracle
 from deployment import Deployment
 from exceptions import exception_for
@@ -22,7 +23,7 @@ def _play(_: Plan, deployment: Deployment, database_template: Path) -> None:
 
 def _judge(plan: Plan, history: History, is_finished: bool) -> dict[Violation, str | None]:
     found: dict[Violation, str | None] = {}
-    for violation in [*oracle.judge(plan, history), *lasting.judge(history)]:
+    for violation in [*oracle.judge(plan, history), *lasting.judge(plan, history), *leftovers.judge(history)]:
         # An unfinished history proves nothing, except that a command which hung did hang.
         if is_finished or violation.rule == 7:
             exception = exception_for(plan, violation)

@@ -47,10 +47,8 @@ class Deployment:
         self.member_ids: dict[str, str] = {}
         self.ledger_id = ""
         self.grants: dict[str, str] = {}
-        self.leftover = ""
-        """The revocation that the prelude's lift has left open."""
-        self.earlier_freeze = ""
-        """The prelude's freeze, which is not the stop that the seed judges."""
+        self.earlier_stop = ""
+        """The prelude's freeze or revocation, which is not the stop that the seed judges."""
         self.tokens: dict[str, str] = {}
         """For each server, the token of its clients."""
 
@@ -165,14 +163,48 @@ class Deployment:
         for member in members[1 : len(members) // 2 + 1]:
             host.must("vote", vote, "approve", "--as", member, *keys)
 
+    def import_systems(self, proposer: str, count: int, approved: int) -> list[str]:
+        """Has a member propose further systems, and returns the first of them, which the group approves."""
+        host = self[HOST]
+        keys = ["--keys", str(self._founders_keys)]
+        names = [f"system-{number}" for number in range(count)]
+        # One large import could take as long as a hang.
+        for start in range(0, count, 10):
+            (host.directory / "systems.csv").write_text("\n".join(["name", *names[start : start + 10], ""]))
+            host.must("inventory", "import", "systems.csv", "--as", self.plan.machine(proposer).member, *keys)
+        for name in names[:approved]:
+            for member in self.plan.members[: len(self.plan.members) // 2 + 1]:
+                host.must("vote", name, "approve", "--as", member, *keys)
+        self[proposer].must("status")
+        return names[:approved]
+
     def play_prelude(self) -> None:
         """Has a bare majority freeze the subject for a day, which is the freeze's last one, and perhaps lift that."""
+        if self.plan.prelude in ("lifted-stop", "restored-stop"):
+            self._play_false_alarm()
+            return
         if self.plan.prelude == "lift":
             revocation = ["propose", f"revoke-{self.plan.subject_kind}", SUBJECT, "--title", "Unsafe", "--approve"]
-            self.leftover = self[self.plan.voter(HOST)].must(*revocation, "--as", HOST)["proposal_id"]
-        self.earlier_freeze = self._pass("emergency-freeze", SUBJECT, "--duration", "1d")
+            self[self.plan.voter(HOST)].must(*revocation, "--as", HOST)
+        self.earlier_stop = self._pass("emergency-freeze", SUBJECT, "--duration", "1d")
         if self.plan.prelude == "lift":
             self._pass("lift-freeze", SUBJECT)
+
+    def _play_false_alarm(self) -> None:
+        """Two of three members stop the subject, and then allow it again."""
+        is_lifted = self.plan.prelude == "lifted-stop"
+        stop = ["stop", SUBJECT, "--reason", "A false alarm"]
+        self[self.plan.voter(HOST)].run(*stop, "--as", HOST)
+        (decided,) = self[self.plan.voter("b")].must(*stop, *["--freeze"] * is_lifted, "--as", "b")["stops"]
+        self.earlier_stop = decided["proposal"]
+        if is_lifted:
+            self._pass("lift-freeze", SUBJECT)
+            return
+        # In a script, `--approve` casts no ballot for a revoked grant.
+        vote = self[self.plan.voter(HOST)].must("propose", "renew", self.grants[SUBJECT], "--as", HOST)["proposal_id"]
+        for member in (HOST, "b"):
+            self[self.plan.voter(member)].must("vote", vote, "approve", "--as", member)
+        self.grants[SUBJECT] = vote
 
     def _pass(self, *terms: str) -> str:
         members = self.plan.members
@@ -239,7 +271,10 @@ class Deployment:
         installation = self[name]
         port = self.addresses[name].private
         command = [installation.althing, "serve", f"--listen={LOOPBACK}:{port}", "--access=tokens"]
-        command.append(f"--url={self.url(name)}")
+        if self.plan.has_urls:
+            command.append(f"--url={self.url(name)}")
+        if self.plan.signs_on_pages(name):
+            command.append(f"--sign-as={installation.machine.member}")
         if self.certificates:
             command += [f"--tls-cert={self.certificates}/server.pem", f"--tls-key={self.certificates}/server.key"]
         server = installation.start("server", command, self.operator_settings(name))
@@ -255,7 +290,7 @@ class Deployment:
 
     def wait_until_healthy(self, name: str) -> None:
         """A machine that has not yet learned its peers' addresses would be cut off by faults that should spare it."""
-        peers = set(self.addresses) - {HOST, self[name].machine.member}
+        peers = set(self.addresses) - {HOST, self[name].machine.member} if self.plan.has_urls else set()
 
         def is_healthy() -> bool:
             status = self[name].run("status").json

@@ -33,7 +33,7 @@ class Auditor:
     def read_status(self, installation: Installation) -> Evidence | None:
         status = installation.run("status").json
         stops = [stop for stop in status.get("confirmations", []) if stop["subject"].endswith((f":{SUBJECT}", "*"))]
-        stops = [stop for stop in stops if stop["proposal"] != self._deployment.earlier_freeze]
+        stops = [stop for stop in stops if stop["proposal"] != self._deployment.earlier_stop]
         if not stops:
             return None
 

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from layout import HOST
 from oracle import Violation
+from reach import Reach
 
 from plan import HOUR, STALLS, Fault, Plan
 
@@ -45,6 +46,10 @@ def _has_distant_clock(plan: Plan, violation: Violation) -> bool:
 
 def _loses_host_after_the_stop(plan: Plan, violation: Violation) -> bool:
     return Fault("kill-server", HOST, "after") in plan.faults
+
+
+def _splits_the_votes(plan: Plan, violation: Violation) -> bool:
+    return not Reach(plan).signers_can_meet()
 
 
 def _writes_to_stalled_disk(plan: Plan, violation: Violation) -> bool:
@@ -86,6 +91,15 @@ EXCEPTIONS = (
         "The host can't know what members have signed while they could not reach it.",
         "unaware without a warning",
         _anywhere,
+    ),
+    Exemption(
+        4,
+        "Identical stops that [add up](../internals/stops.md#identical-stops-add-up) deny, but enter the ledger only"
+        " once one has enough approvals by itself. Until then, `althing stop` exits with 3, and members on 0.1.12 still"
+        " allow.",
+        "The ledger counts each vote separately.",
+        "recorded only after a further command",
+        _splits_the_votes,
     ),
     Exemption(
         4,

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
-from typing import TextIO
+from typing import Any, TextIO
 
 import processes
 from deployment import BYSTANDER, Deployment
@@ -26,6 +26,12 @@ from plan import Fault, Moment
 CHASE = 6
 """Seconds for which to try to catch a process with a lock. A replica stores a new signature every 5 seconds."""
 
+IMPORT_LIMIT = 80
+"""The most rows that a member can import in a day."""
+
+STOPS_AFTER_IMPORT = 11
+"""The plain stops that spend the rest of its daily budget."""
+
 
 class Nemesis:
     """Each kind of fault is the method of the same name. It registers what an operator would do to end it."""
@@ -38,6 +44,7 @@ class Nemesis:
         self._cures: list[Callable[[], object]] = []
         self._crashes: dict[str, threading.Thread] = {}
         self._stop_waiting = threading.Event()
+        self._other_systems: list[str] = []
 
     def strike(self, moment: Moment) -> None:
         for fault in self._plan.faults:
@@ -46,10 +53,12 @@ class Nemesis:
                 self._deployment.history.append(Injected(time.monotonic(), fault))
 
     def prepare(self) -> None:
-        """Makes the backups, while the subject is still allowed."""
+        """Makes the backups and the other systems, while the subject is still allowed and the host is up."""
         for fault in self._plan.faults:
             if fault.kind == "restore":
                 self._deployment[fault.target].must("backup", "backup.tar.gz")
+            if fault.kind == "stop-others":
+                self._other_systems = self._deployment.import_systems(fault.target, fault.amount, fault.amount)
 
     def restart_crashed_servers(self) -> None:
         """A server that the stop has not reached in time crashes without it."""
@@ -308,6 +317,26 @@ class Nemesis:
                 recorded += size
         if recorded < MIB:
             raise SetupError(f"{fault.target} refused records while it had room")
+
+    # Quotas
+
+    def stop_others(self, fault: Fault) -> None:
+        """Nobody joins these stops, so they all wait."""
+        for name in self._other_systems:
+            stop = self._stop(fault.target, name)
+            if not stop.get("stops"):
+                raise SetupError(f"{fault.target} could not stop {name}: {stop}")
+
+    def spend_budget(self, fault: Fault) -> None:
+        *others, last = self._deployment.import_systems(fault.target, IMPORT_LIMIT, STOPS_AFTER_IMPORT + 1)
+        for name in others:
+            self._stop(fault.target, name)
+        if self._stop(fault.target, last).get("error", {}).get("code") != "member.budget":
+            raise SetupError(f"{fault.target} has not spent its budget")
+
+    def _stop(self, machine: str, name: str) -> dict[str, Any]:
+        key = self._deployment.key_names[self._plan.machine(machine).member]
+        return self._deployment[machine].run("stop", name, "--reason", "The vendor has a leak", "--as", key).json
 
     # An operator's procedures
 

@@ -116,9 +116,9 @@ class Installation:
                 return self._spawn(command, changes or {}, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
             return self._spawn(command, changes or {}, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
 
-    def run(self, *words: str, changes: dict[str, str | None] | None = None) -> Result:
+    def run(self, *words: str, changes: dict[str, str | None] | None = None, is_json: bool = True) -> Result:
         began = time.monotonic()
-        command = [self.althing, "--no-input", "--json", *words]
+        command = [self.althing, "--no-input", *["--json"] * is_json, *words]
         pipe = subprocess.PIPE
         process = self._spawn(command, changes or {}, stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe)
         try:

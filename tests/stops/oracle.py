@@ -31,6 +31,9 @@ SLACK = 6
 SETTLE = 90
 """Seconds for everything to settle after the faults. A wrapper may wait a minute between its attempts to sync."""
 
+BACKLOG = 6
+"""Further seconds for each other stop from the outage. No receipt can be made while those enter the ledger."""
+
 HANG = 45
 """Seconds after which a command counts as hung."""
 

@@ -30,13 +30,16 @@ Wording = Literal[
     "freeze-everything",
     "freeze-for-a-day",
     "revoke-the-grant",
-    "approve-the-leftover",
     "vote",
 ]
 Route = Literal["stop", "vote", "propose", "submit", "node-vote", "see-through"]
 """What signs the deciding ballot: one of four commands, `Node::vote`, or the Rust guide's `see_through`."""
-Prelude = Literal["lift", "last-day"]
-"""An earlier incident: a freeze that was lifted while a revocation stayed open, or one that is in its last day."""
+Prelude = Literal["lift", "last-day", "lifted-stop", "restored-stop"]
+"""An earlier incident: a freeze that was lifted while a revocation stayed open, or one that is in its last day.
+
+The other two begin with `althing stop`. The lift leaves its revocation open, and the restoration its freeze.
+"""
+Screen = Literal["terminal", "page"]
 Moment = Literal["start", "before", "midway", "signing", "after"]
 """When a fault comes: before the wrappers start, before the stop, before its last command, or after it.
 
@@ -115,6 +118,21 @@ class Plan:
     """Whether only one grant is revoked, and the bystander is another version of the subject."""
     is_plain: bool = False
     """Whether a majority signs, each with `althing stop` and no option."""
+    is_said_once: bool = False
+    """Whether the model has to end for good before any signer acts a second time."""
+    has_urls: bool = True
+    """Whether the servers have `--url`, without which members can reach only the host."""
+    screen: Screen | None = None
+    """If given, each signer after the first follows a suggestion there, instead of typing its own command."""
+    choice: int = 0
+    """Which suggestion that is, if there are several."""
+    follower: str | None = None
+    """A machine whose member follows every suggestion after the prelude, and approves each vote that is left over."""
+
+    def signs_on_pages(self, machine: str) -> bool:
+        """Whether the machine's server has `--sign-as`."""
+        reads_pages = machine == self.follower or (self.screen == "page" and machine in self.signers[1:])
+        return reads_pages and self.machine(machine).has_server
 
     def embeds(self, machine: str) -> bool:
         return Entrance("embedded", machine) in self.entrances
@@ -183,7 +201,10 @@ class Plan:
             self.deployment,
             *laptops,
             *([f"prelude: {self.prelude}"] if self.prelude else []),
+            *([f"{self.follower} follows every suggestion"] if self.follower else []),
             f"{stop} the {self.subject_kind} at {', '.join(self.signers)}",
+            *([f"joined by suggestion {self.choice} of a {self.screen}"] if self.screen else []),
+            *(["no --url"] if not self.has_urls else []),
             *([f"decided by {self.route}"] if self.route != "stop" else []),
             *(["one of two versions"] if self.has_other_version else []),
             *([f"then at {self.latecomer}"] if self.latecomer else []),

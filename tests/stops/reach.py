@@ -42,6 +42,8 @@ class Reach:
         """The servers, and the database, with which a machine can exchange stops."""
         machine = self.plan.machine(name)
         known = {machine.upstream} if machine.upstream else {other.name for other in self.plan.machines}
+        if not self.plan.has_urls:
+            known &= {name, self.host, machine.upstream}
         if machine.store == "database":
             known.add(DATABASE)
         return {other for other in known if self.serves(other) and self.are_linked(name, other)}

@@ -6,7 +6,7 @@ from random import Random
 
 from layout import DATABASE, HOST, LAYOUTS, Machine
 
-from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, Route, Wording, draw_in
+from plan import DAY, HOUR, STALLS, Entrance, Fault, Moment, Plan, Prelude, Route, Screen, Wording, draw_in
 
 SERIES_LENGTH = 1_000_000
 
@@ -143,7 +143,15 @@ def _after_lift(random: Random, plan: Plan) -> Plan:
 
 
 def _leftover_by_id(random: Random, plan: Plan) -> Plan:
-    return replace(_typed_once(random, plan, ["approve-the-leftover"]), prelude="lift")
+    """Only the host's member has approved the leftover, so one of the others tries to complete it."""
+    plan = replace(_typed_once(random, plan, ["stop"]), prelude="lift")
+    return _with_follower(random, plan, random.choice(["b", "c"]))
+
+
+def _with_follower(random: Random, plan: Plan, member: str) -> Plan:
+    """The follower ends with a fresh stop, so it signs first. Either of the other members may then decide."""
+    other = random.choice([other for other in plan.members if other != member])
+    return replace(plan, follower=plan.voter(member), signers=(plan.voter(member), plan.voter(other)))
 
 
 def _on_last_day(random: Random, plan: Plan) -> Plan:
@@ -305,6 +313,7 @@ _DELIVERIES: list[tuple[str, Theme]] = [
     ("one-peer", _after_the_record),
 ]
 
+
 def _plain_stop(random: Random, plan: Plan) -> Plan:
     """A bare majority gives no option, in scripts or in terminals, and perhaps without the host."""
     members = plan.members[1:] + plan.members[:1]
@@ -315,7 +324,54 @@ def _plain_stop(random: Random, plan: Plan) -> Plan:
     return replace(plan, signers=signers, faults=faults, words=words, revokes=True, is_plain=True, limit=None)
 
 
+def _said_once(plan: Plan, *faults: Fault) -> Plan:
+    """A bare majority without the host's member gives no option, in scripts on the members' main machines."""
+    machines = tuple(machine for machine in plan.machines if machine.name != "laptop")
+    signers = tuple(plan.members[1 : len(plan.members) // 2 + 2])
+    plan = replace(plan, machines=machines, signers=signers, faults=faults, revokes=True, limit=None)
+    return replace(plan, is_plain=True, is_said_once=True)
+
+
+def _split(random: Random, plan: Plan) -> Plan:
+    """No signer can see another's votes, so each opens its own."""
+    return replace(_said_once(plan, Fault("kill-server", HOST)), has_urls=False)
+
+
+def _among_many_stops(random: Random, plan: Plan) -> Plan:
+    """In an outage, the first signer also stops other systems, mostly while the subject's stop waits."""
+    moments: list[Moment] = ["before", "midway", "midway"]
+    others = Fault("stop-others", "b", random.choice(moments), amount=random.randint(17, 20))
+    return _said_once(plan, Fault("kill-server", HOST), others)
+
+
+def _with_spent_budget(random: Random, plan: Plan) -> Plan:
+    """That member can't propose, so it signs last. If no revocation is open, it must still decide the freeze."""
+    if random.random() < 0.5:
+        return _said_once(plan, Fault("spend-budget", _said_once(plan).signers[-1]))
+    plan = _said_once(plan, Fault("spend-budget", "c"))
+    return replace(plan, signers=("b", "c"), words=("freeze", "stop"), is_plain=False, is_said_once=False)
+
+
+def _joined_on(screen: Screen) -> Theme:
+    def joined(random: Random, plan: Plan) -> Plan:
+        faults = [Fault("kill-server", HOST)] if random.random() < 0.4 else []
+        return replace(_said_once(plan, *faults), screen=screen, choice=random.randrange(4))
+
+    return joined
+
+
+def _after_false_alarm(prelude: Prelude) -> Theme:
+    """c took no part in it. Afterwards, a fresh stop has to work."""
+
+    def followed(random: Random, plan: Plan) -> Plan:
+        return _with_follower(random, replace(_said_once(plan), prelude=prelude), "c")
+
+    return followed
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
+
+_FALSE_ALARMS: list[Prelude] = ["restored-stop", "lifted-stop"]
 
 SERIES: list[list[tuple[str, Theme]]] = [
     # A cluster comes half as often, because it takes several times the CPU time.
@@ -361,6 +417,16 @@ SERIES: list[list[tuple[str, Theme]]] = [
         for theme in (_behind_a_balancer, _in_terminals(_behind_a_balancer), _voted_in_a_terminal(_behind_a_balancer))
     ],
     [(deployment, _plain_stop) for deployment in ("four-servers", "servers", "one-host", "host-database")],
+    [
+        (deployment, theme)
+        for deployment in ("servers", "four-servers", "host-database")
+        for theme in (_split, _joined_on("terminal"), _joined_on("page"), _among_many_stops, _with_spent_budget)
+    ],
+    [
+        (deployment, _after_false_alarm(prelude))
+        for deployment in ("servers", "serverless", "host-database")
+        for prelude in _FALSE_ALARMS
+    ],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""
 

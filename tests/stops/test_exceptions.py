@@ -18,6 +18,8 @@ class Exceptions(unittest.TestCase):
         restored = plan_of("servers", Fault("restore", "c", "after"))
         late = Violation(1, "not acknowledged although the signers could meet")
         latecomer = Violation(1, "not acknowledged to a late member", "c")
+        unrecorded = Violation(4, "recorded only after a further command")
+        split = plan_of("servers", Fault("kill-server", "a"), signers=("b", "c"), has_urls=False)
         stalled = plan_of("servers", Fault("stall-disk", "c"))
         cases = [
             (plan_of("servers", Fault("shift-clock", "a", amount=-DAY)), late, True),
@@ -27,6 +29,9 @@ class Exceptions(unittest.TestCase):
             (plan_of("one-peer", Fault("kill-server", "a")), latecomer, False),
             (plan_of(), Violation(3, "unaware without a warning", "c"), True),
             (plan_of(), Violation(3, "cut off without a warning", "c"), False),
+            (split, unrecorded, True),
+            (plan_of("servers", Fault("kill-server", "a"), signers=("b", "c")), unrecorded, False),
+            (split, Violation(4, "a majority's stop needs a further command", "c"), False),
             (plan_of("host-database"), Violation(4, "never confirmed", member="a"), True),
             (plan_of("host-database"), Violation(4, "never confirmed", member="b"), False),
             (plan_of("host-database"), Violation(5, "false receipt", "a", member="a"), False),

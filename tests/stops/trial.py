@@ -8,6 +8,7 @@ from itertools import chain, repeat
 from pathlib import Path
 
 import lasting
+import leftovers
 import oracle
 from deployment import SUBJECT, Deployment
 from entrances import Probe, Workload
@@ -19,6 +20,7 @@ from installation import Installation, Result
 from layout import DATABASE
 from reach import Reach
 from routes import Routes
+from screens import Reader
 from typists import Typists
 
 UNAIDED = 4
@@ -59,7 +61,7 @@ class Trial:
         self._nemesis = Nemesis(self._deployment, self._workload, self._auditor)
         self._routes = Routes(self._deployment)
 
-        if self._plan.prelude == "lift":
+        if self._plan.prelude not in (None, "last-day"):
             self._deployment.play_prelude()
         self._nemesis.strike("start")
         self._workload.start()
@@ -73,11 +75,12 @@ class Trial:
 
         if self._plan.prelude == "last-day":
             self._deployment.play_prelude()
+        leftovers.follow_everything(self._deployment)
         self._nemesis.strike("before")
         *first_signers, last_signer = self._plan.signers
         for signer in first_signers:
             if self._plan.route == "stop":
-                self._sign(signer)
+                self._sign_first_time(signer)
             else:
                 self._routes.open_vote(signer, self._key(signer))
         if self._reach.node_keeps_deciding_vote():
@@ -87,7 +90,7 @@ class Trial:
             time.sleep(OUTAGE)
         self._sign_last(last_signer)
         self._nemesis.restart_crashed_servers()
-        if self._reach.signers_can_meet():
+        if self._reach.signers_can_meet() and not self._plan.is_said_once:
             self._sign_until_acknowledged(ROUNDS - 1)
 
         _in_parallel([self._audit_living_models, *(partial(self._watch, probe) for probe in self._workload.probes)])
@@ -103,15 +106,24 @@ class Trial:
         if self._reach.node_keeps_deciding_vote():
             self._wait_for_delivery()
         self._typists.finish()
+        if self._plan.is_said_once:
+            self._wait_unaided()
         self._sign_until_acknowledged(ROUNDS * 3)
         if oracle.acknowledgement(self._history):
             self._wait_after_last_command()
             self._settle()
-            lasting.look_ahead(self._deployment, self._reach.host)
+            if self._plan.is_plain:
+                self._history.append(lasting.outlook(self._deployment, self._reach.host))
         self._history += self._workload.lives()
 
     def _key(self, signer: str) -> str:
         return self._deployment.key_names[self._plan.machine(signer).member]
+
+    def _sign_first_time(self, signer: str) -> None:
+        if self._plan.screen and signer != self._plan.signers[0]:
+            Reader(self._deployment, signer).join_stop(self._plan.screen, self._plan.choice)
+        else:
+            self._sign(signer)
 
     def _sign(self, signer: str) -> bool:
         """Returns false if the command hangs."""
@@ -153,11 +165,30 @@ class Trial:
             # A script does not pause at its plan, so an earlier command fetches the other votes.
             self._deployment[signer].must("status")
             strike()
-        self._sign(signer)
+        self._sign_first_time(signer)
 
     def _sign_late(self, machine: str) -> None:
         result = self._run_stop(machine)
         self._history.append(SignedLate(time.monotonic(), machine, result.code == 0))
+
+    def _wait_unaided(self) -> None:
+        """A signer's status completes split votes, so the signers read theirs only once the model has ended."""
+        deadline = time.monotonic() + oracle.SETTLE
+        undecided = self._workload.probes
+        for pause in _pauses():
+            undecided = [probe for probe in undecided if not oracle.denies(probe.ask())]
+            outlook = lasting.outlook(self._deployment, self._reach.host)
+            if (outlook.is_denied and not undecided) or time.monotonic() > deadline:
+                break
+            time.sleep(pause)
+        if outlook.is_denied and self._reach.signers_can_meet():
+            self._wait_for_delivery()
+        else:
+            self._auditor.read_status(self._deployment[self._reach.host])
+        self._history += [outlook, lasting.Unaided(time.monotonic())]
+        if not self._reach.signers_can_meet():
+            for signer in self._plan.signers:
+                self._deployment[signer].run("status")
 
     def _wait_for_delivery(self) -> None:
         """Signing again would hide a lost vote. `status` can't deliver it, because a node has a cache of its own."""
@@ -233,13 +264,14 @@ class Trial:
     def _settle(self) -> None:
         host = self._deployment[self._reach.host]
         began = time.monotonic()
+        backlog = oracle.BACKLOG * sum(fault.amount for fault in self._plan.faults if fault.kind == "stop-others")
         undecided = self._workload.probes
         for pause in _pauses():
             answers = [probe.ask() for probe in undecided]
             undecided = [probe for probe, answer in zip(undecided, answers, strict=True) if not oracle.denies(answer)]
             status = self._auditor.read_status(host)
             is_recorded = status is not None and status.is_recorded
-            is_overdue = time.monotonic() > began + oracle.SETTLE
+            is_overdue = time.monotonic() > began + oracle.SETTLE + backlog
             missing = self._missing_members(status)
             if is_recorded and (not missing or is_overdue):
                 self._auditor.read_receipt(host)

@@ -29,7 +29,6 @@ class Typists:
             "freeze-everything": ["stop", "*", *reason],
             "freeze-for-a-day": ["propose", "emergency-freeze", SUBJECT, "--duration", "1d", *approval],
             "revoke-the-grant": ["propose", revoke, SUBJECT, "--grant", self._deployment.grants[SUBJECT], *approval],
-            "approve-the-leftover": ["vote", self._deployment.leftover, "approve"],
             "vote": ["vote", SUBJECT, "approve"],
         }[wording]
 
