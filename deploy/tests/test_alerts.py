@@ -26,8 +26,13 @@ def healthy_but(gauge, values, labels=""):
     return {UP: "1x20", READY: "1x20", f'althing_{gauge}{{job="althing", instance="clinic", {labels}}}': values}
 
 
+WAITING = 'subject="urn:model:chat", command="althing stop chat --reason TEXT", link="https://clinic.example/stop"'
+
 # A gauge with its labels and values, and the one alert that fires in the end.
 GAUGES = [
+    ("stop_waiting", WAITING, "_x20 1", "AlthingStopWaiting"),
+    ("stop_waiting", WAITING, "1x19 stale", None),
+    ("open_votes", "", "2x20", None),
     ("stops_to_sign_again", "", "0x14 1x5", "AlthingStopNeedsSigningAgain"),
     ("stops_to_sign_again", "", "0x15 1x4", None),
     ("stops_to_sign_again", "", "1x19 0", None),
