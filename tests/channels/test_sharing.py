@@ -66,10 +66,13 @@ class Sharing(unittest.TestCase):
         return [email.message_from_bytes(it.read_bytes(), policy=email.policy.default) for it in files]
 
     def mail_about(self, title):
-        def texts():
-            return [" ".join(it.get_content().split()) for it in self.mails() if f"“{title}”, prop" in it.get_content()]
+        return self.mail_with(f"“{title}”, prop")
 
-        return wait_until(texts, f"the mail on {title}")[0]
+    def mail_with(self, words):
+        def texts():
+            return [" ".join(it.get_content().split()) for it in self.mails() if words in it.get_content()]
+
+        return wait_until(texts, f"a mail with {words}")[0]
 
     def check_vote(self, action, work, expected):
         """Opens a vote, and checks that every channel has the `expected` sentences and no other."""
@@ -77,6 +80,8 @@ class Sharing(unittest.TestCase):
         vote = self.host.run("propose", *action, f"--title={title}", "--as=chair")["proposal_id"]
         self.host.run("vote", vote, "approve", "--as=chair")
         review = self.host.page("/review")
+        # A revocation of all grants is a stop, whose mail names no vote.
+        is_stop = action == ["revoke-model", "chat"]
         channels = {
             "ballot": main_text(self.host.page(f"/proposals/{vote}")),
             "Review all": main_text(review),
@@ -84,7 +89,7 @@ class Sharing(unittest.TestCase):
             "status": self.host.screen("status", "--as=lab"),
             "proposal show": self.host.screen("proposal", "show", vote),
             "plan": self.host.screen("vote", vote, "approve", "--dry-run", "--as=lab"),
-            "mail": self.mail_about(title),
+            "mail": self.mail_with("chair wants to stop chat") if is_stop else self.mail_about(title),
         }
         with self.group.oracle(passed=vote) as oracle:
             is_denied = any(not oracle.allows(it) for it in work)
