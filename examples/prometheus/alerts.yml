@@ -2,6 +2,14 @@
 groups:
   - name: althing
     rules:
+      # The vote is open for one day, and the model runs until it passes.
+      - alert: AlthingStopWaiting
+        expr: althing_stop_waiting > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Members want to stop {{ $labels.subject }}, and need your vote."
+          command: "{{ $labels.command }}"
+          link: "{{ $labels.link }}"
       - alert: AlthingDown
         expr: up{job="althing"} == 0
         for: 2m
