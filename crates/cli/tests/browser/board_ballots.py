@@ -96,6 +96,11 @@ def check_ballot(page: Page, name: str, reason: str) -> None:
     boxes = page.evaluate(BOXES)
     check(len(boxes) == 1 and boxes[0] >= bottom, f"{name}: the reason ends at {bottom}, boxes start at {boxes}")
 
+    # A vote that is only one part of a stop has the Stop button, and folds its own ballot away.
+    if name in ("revocation", "freeze"):
+        expect(page.locator(".verdict a.stop")).to_have_text("Stop it")
+        expect(page.locator("[value=approve]")).to_be_hidden()
+        page.click("#part-alone > summary")
     below = page.inner_text(".verdict").partition("Sign and vote")[2].split("\n")
     small_print = [line.partition(" on ")[0] for line in below if line]
     check(small_print == ["Other ways to sign", "Voting closes"], f"{name}: {small_print}")
@@ -117,6 +122,7 @@ def a_ballot_has_one_box(site: Site) -> None:
         site.inspect(page, f"ballot-{name}")
 
     page.goto(f"{site.url}/proposals/{ballots['freeze'][0]}")
+    page.click("#part-alone > summary")
     expect(page.locator(".if-rejected")).to_be_hidden()
     page.check("[value=reject]")
     expect(page.locator(".if-rejected")).to_be_visible()

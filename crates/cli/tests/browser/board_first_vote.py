@@ -22,12 +22,12 @@ def stop_in_different_words(site, people, subject):
 
     chen.goto(f"{site.url}/stop?subject={quote(subject)}&freeze=on")
     sign(chen)
-    says(chen, "your approval would pass that")
+    says(chen, "Stop it", "main a.stop")
     check(site.ask(subject)["allowed"], "an offer signs nothing")
     site.inspect(chen, "offer")
 
-    chen.click("[data-offer]")
-    chen.check("[value=approve]")
+    chen.click("main a.stop")
+    says(chen, "Revoking it needs one more approval", "[data-topic=stop]")
     sign(chen)
     check(site.ask(subject)["reason"] == "revoked", "the offered vote has passed")
 

@@ -6,6 +6,7 @@ from support.ports import free_port
 from support.waiting import wait_until
 
 MEMBERS = ["aurora", "birch", "coast", "delta"]
+STOP = "[data-topic=stop]"
 
 
 def stop_without_the_host(site):
@@ -60,7 +61,7 @@ def stop_without_the_host(site):
     birch.click("#freeze-only")
     birch.fill("[name=rationale]", "Wrong dosages.")
     sign(birch)
-    missing = "Not stopped yet. Needs one more approval, from "
+    missing = "Not stopped yet. Freezing it needs one more approval, from "
     says(birch, missing)
     check(answer("birch")["allowed"], "one of four stops nothing")
 
@@ -68,12 +69,12 @@ def stop_without_the_host(site):
     key = site.dir / "coast-keys/coast.pem"
     coast.set_input_files("#login-file", key)
     says(coast, "coast", ".reader")
-    wait_until(lambda: coast.reload() and coast.is_visible(".pending"), "the stop reaches the other server")
-    says(coast, missing, ".pending")
+    wait_until(lambda: coast.reload() and coast.is_visible(STOP), "the stop reaches the other server")
+    says(coast, missing, STOP)
     check("Nothing needs attention" not in coast.inner_text("main"), "Today does not play it down")
     site.inspect(coast, "pending-today")
-    coast.click(".row:has(.pending) a")
-    says(coast, "birch approves: Wrong dosages.", ".case")
+    coast.click("a:text-is('Freeze it')")
+    says(coast, "birch: Wrong dosages.", STOP)
     site.inspect(coast, "pending-stop")
     check(coast.locator("[data-freeze-only]").count() == 1, "joining a freeze does not also revoke")
     coast.set_input_files("#signing-key", key)
@@ -81,7 +82,7 @@ def stop_without_the_host(site):
     says(coast, "Stopped; not in the ledger yet.")
     site.inspect(coast, "stopped-unrecorded")
     wait_until(lambda: not answer("birch")["allowed"], "the first server denies too")
-    coast.click(".case h3 a")
+    coast.goto(urls["coast"] + "/authorizations?subject=urn:model:triage")
     birch.goto(urls["birch"])
     for page in coast, birch:
         says(page, "Stopped; not in the ledger yet.", ".pending")
@@ -92,13 +93,13 @@ def stop_without_the_host(site):
         site.run("stop", "sepsis", "--revoke", "--reason", "Late alarms", *at(name), code=3)
     birch.goto(urls["birch"] + "/stop?subject=urn:model:sepsis&freeze=on")
     sign(birch)
-    wait_until(lambda: birch.reload() and birch.is_visible("[data-offer]"), "the revocation is offered")
-    birch.click("[data-offer]")
+    wait_until(lambda: birch.reload() and "coast" in birch.inner_text(f"{STOP} strong"), "the revocation arrives")
+    birch.goto(urls["birch"])
+    birch.click("a:text-is('Stop it')")
     site.inspect(birch, "pending-vote")
-    birch.check("[value=approve]")
     sign(birch)
     says(birch, "Stopped; not in the ledger yet.")
-    check(site.ask("sepsis", "--offline", *at("birch"))["reason"] == "revoked", "an offer needs no host")
+    check(site.ask("sepsis", "--offline", *at("birch"))["reason"] == "revoked", "joining the revocation needs no host")
 
     birch.goto(urls["birch"])
     serve("aurora")
