@@ -145,8 +145,9 @@ fn does_as_much(open: &Action, wanted: &Action) -> bool {
 }
 
 /// The votes that `member` still has to approve because it has approved a *twin*: an identical stop that was proposed
-/// within a day. Of each set of twins, only the one of the highest [`rank`] needs the approval, and none does once one
-/// has enough. The votes in `except` can't be recorded, so they are passed over.
+/// within a day. Of each set of twins, only one needs the approval: one that it would decide, or else the one of the
+/// highest [`rank`]. None does once one has enough. The votes in `except` can't be recorded, so they are passed
+/// over.
 ///
 /// Revocations come first, because a freeze needs no approval once they are decided.
 #[must_use]
@@ -165,7 +166,11 @@ pub fn unsigned_twins<'a>(
             && check_approval(state, vote).is_ok()
     };
     let mut votes = Vec::from_iter(state.proposals.open().filter(takes_approval));
-    votes.sort_by_cached_key(|vote| Reverse(rank(state, vote)));
+    votes.sort_by_cached_key(|vote| {
+        let further = (!state.has_approved(vote, member)).then_some(member);
+        let decides = state.would_pass_with(vote, further.as_slice());
+        Reverse((decides, rank(state, vote)))
+    });
 
     let mut served = Vec::new();
     let mut unsigned = Vec::new();

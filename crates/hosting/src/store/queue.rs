@@ -306,4 +306,26 @@ mod tests {
         change_stops(dir, facts(&group), |queue| queue.stops.merge(&denied));
         assert_eq!(denials(dir), 0);
     }
+
+    #[test]
+    fn a_sum_that_was_never_stored_leaves_no_denial_once_another_twin_has_passed() {
+        let dir = tempfile::tempdir().unwrap();
+        let dir = dir.path();
+        let mut group = TestGroup::of(&[1, 1, 1]);
+        group.pass(&[0, 1], actions::authorize("triage"));
+        let twins = [0, 1].map(|by| group.propose(by, actions::freeze("triage", 3)));
+        let ballots =
+            [0, 1].map(|by| Command::Vote(group.ballot(by, twins[by], Decision::Approve)));
+        let before = facts(&group);
+        deny_new_stops(dir, before, &|queue| queue.receive(&ballots, &[], before)).unwrap();
+        assert_eq!(denials(dir), 1);
+
+        // The sum's denial is in the name of the older twin.
+        group.wait(1);
+        for by in [0, 1] {
+            group.vote(by, twins[1], Decision::Approve).unwrap();
+        }
+        change_stops(dir, facts(&group), |_| {});
+        assert_eq!(denials(dir), 0);
+    }
 }

@@ -9,6 +9,7 @@ use crate::model::vote_state::{LossCause, VoteState};
 use crate::model::voters::would_pass;
 use crate::text;
 use althing::internal::outgrown::has_other_members;
+use althing::internal::stale::lift_since;
 use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -29,8 +30,13 @@ pub fn needs(state: &SettledState<'_>, names: &Names<'_>, vote: &ProposalState) 
             format!("The lift let it run again, but approving this would still revoke it. {needs}")
         }
         VoteState::Overtaken => {
-            return "Overtaken: the group has decided on this since, so nobody can approve it."
-                .to_owned();
+            let decision = match lift_since(state, vote) {
+                Some(_) => "lifted the freeze",
+                None => "revoked it already",
+            };
+            return format!(
+                "The group has {decision}, so this vote is overtaken, and nobody can approve it."
+            );
         }
         VoteState::DecidedSince => format!("The group has decided on this since, {UNASKED}."),
         VoteState::NothingToRevoke => format!("This has been revoked already, {UNASKED}."),

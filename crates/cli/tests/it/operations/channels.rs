@@ -86,6 +86,10 @@ fn compare(reader: &Reader, young: &BTreeSet<String>) -> BTreeSet<String> {
     let mail = reader.mail();
     let mut seen = BTreeSet::from_iter(terminal.items.values().map(|kind| format!("{kind:?}")));
 
+    assert_eq!(today.stops, terminal.stops);
+    seen.extend(terminal.stops.first().map(|_| "stop".to_owned()));
+    let behind_stops = reader.votes_to_stop(&terminal.stops);
+
     for (channel, mut items) in [
         (Channel::Today, today.items.clone()),
         (Channel::Feed, feed.items.clone()),
@@ -94,6 +98,9 @@ fn compare(reader: &Reader, young: &BTreeSet<String>) -> BTreeSet<String> {
         (Channel::Webhook, webhook.items.clone()),
         (Channel::Mail, mail.items.clone()),
     ] {
+        if [Channel::Json, Channel::Attention, Channel::Webhook].contains(&channel) {
+            items.retain(|id, _| terminal.items.contains_key(id) || !behind_stops.contains(id));
+        }
         if EARLY.contains(&channel) {
             let count = items.len();
             items.retain(|id, _| terminal.items.contains_key(id) || !young.contains(id));
@@ -159,6 +166,7 @@ fn every_channel_has_the_same_votes_ends_and_warnings() {
         "End",
         "SpareEnd",
         "early",
+        "stop",
         "decides",
         "bulk true, warning false",
         "bulk false, warning true",

@@ -118,7 +118,7 @@ fn members_who_follow_the_status_join_both_halves_of_a_plain_stop() {
     stop(&place, "triage", "ada", 3);
 
     let commands = advice(&place, "bea");
-    assert_eq!(commands, ["stop triage --reason TEXT"; 2]);
+    assert_eq!(commands, ["stop triage --reason TEXT"]);
     place.ok(&format!("{} --as bea", commands[0]));
     assert_eq!(reason(&place, "triage"), "frozen");
     assert_eq!(stop(&place, "triage", "cid", 0)["revoked"], true);
@@ -129,11 +129,14 @@ fn the_status_does_not_turn_a_freeze_into_a_plain_stop() {
     let place = five_members();
     pass(&place, "authorize-model triage");
     stop(&place, "triage --freeze", "ada", 3);
-    assert!(advice(&place, "cid")[0].starts_with("vote "));
+    assert_eq!(
+        advice(&place, "cid"),
+        ["stop triage --freeze --reason TEXT"]
+    );
 
+    // Once a member wants it revoked, one command signs both parts.
     stop(&place, "triage --revoke", "bea", 3);
-    let commands = advice(&place, "cid");
-    assert!(!commands.contains(&"stop triage --reason TEXT".to_owned()));
+    assert_eq!(advice(&place, "cid"), ["stop triage --reason TEXT"]);
 }
 
 #[test]
@@ -325,9 +328,9 @@ fn a_grant_is_restored_only_once_and_not_after_the_group_has_moved_on() {
 fn a_member_whose_budget_is_spent_still_casts_the_deciding_ballot() {
     let place = five_members();
     pass(&place, "authorize-model triage");
-    let routine = |number| format!("propose authorize-model m{number} --title T --as ada --json");
-    let mut codes = (0..=100).map(|number| place.run(&routine(number)).json());
-    assert!(codes.any(|answer| answer.to_string().contains("member.budget")));
+    let line = |number| format!("stop urn:model:m{number} --revoke --reason R --as ada --json");
+    let mut answers = (0..=50).map(|number| place.run(&line(number)).json());
+    assert!(answers.any(|answer| answer.to_string().contains("member.budget")));
 
     stop(&place, "triage --freeze", "bea", 3);
     let ran = place.run("stop triage --reason Unsafe --as ada").exits(0);

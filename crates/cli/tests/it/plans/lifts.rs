@@ -41,21 +41,24 @@ fn a_stop_from_before_a_lift_is_signed_only_by_its_id() {
 }
 
 #[test]
-fn a_leftover_is_listed_for_its_proposer_and_by_an_incomplete_stop_but_not_urged() {
+fn an_overtaken_vote_is_not_listed_signed_or_offered() {
     let place = Place::founded();
     place.pass("authorize-model triage");
     let leftover = opened(&place, "revoke-model triage");
     place.pass(FREEZE);
     place.pass("lift-freeze triage");
 
-    let status = place.ok("status --as ada");
-    assert!(status.stdout.says(&leftover[..8]));
-    assert!(!status.stdout.contains("althing vote"));
-    assert!(!place.ok("status --as dan").stdout.contains(&leftover[..8]));
+    for member in ["ada", "dan"] {
+        let status = place.ok(&format!("status --as {member}")).stdout;
+        assert!(!status.contains(&leftover[..8]) && !status.contains("althing stop"));
+    }
+    let refused = place.run(&format!("vote {leftover} approve --as dan"));
+    assert!(refused.exits(3).stderr.says("althing stop"));
+    place.ok("check triage");
 
     let stop = place.run("stop triage --revoke --reason Unsafe --as dan --json");
     let report = stop.exits(3).json();
-    assert!(has_caution(&report, "leftover", &leftover));
+    assert!(!report["stops"].to_string().contains(&leftover));
     assert_eq!(report["other_stops"], json!([]));
 }
 
@@ -81,8 +84,7 @@ fn only_a_later_decision_casts_doubt_on_the_revocation_of_a_whole_model() {
         let revocation = opened(&place, "revoke-model triage");
         place.pass(FREEZE);
         let plan = || place.json(&format!("vote {revocation} approve --as dan --dry-run"));
-        let command = format!("althing vote {} approve", &revocation[..8]);
-        let is_urged = || place.ok("status --as dan").stdout.says(&command);
+        let is_urged = || place.ok("status --as dan").stdout.says("To join the stop");
 
         opened(&place, "lift-freeze triage");
         let rollback = match is_new_grant {

@@ -27,16 +27,13 @@ fn those_who_are_too_few_to_revoke_are_told_when_they_can_freeze() {
     let place = Place::founded();
     place.pass("authorize-model triage");
     assert_eq!(revoke(&place, "ada"), json!([]));
-    assert_eq!(attention(&place), "");
-
     assert_eq!(revoke(&place, "bea")[0]["kind"], "could-freeze");
-    assert!(attention(&place).says("althing stop triage --freeze --reason TEXT"));
 
-    place
-        .run("stop triage --freeze --reason Wrong --as ada")
-        .exits(3);
-    place.ok("stop triage --freeze --reason Wrong --as bea");
-    assert!(!topics(&place).contains(&json!("freeze_instead")));
+    // The status has one command for the stop, and that adds the freeze.
+    assert!(attention(&place).says("althing stop triage --reason TEXT"));
+    place.run("stop triage --reason Wrong --as ada").exits(3);
+    place.ok("stop triage --reason Wrong --as bea");
+    place.run("check triage").exits(3);
 }
 
 #[test]

@@ -370,6 +370,8 @@ impl Pool {
         // Recorded ballots and changes of members count while the vote is open, and never after it.
         self.decide(open, &membership, facts);
         sums::add_new(&mut self.stops, &membership, facts);
+        let twins = sums::settled_twins(&self.stops, facts.state);
+        denials.judged.extend(twins.iter().map(id_of));
         for (hash, stop) in &mut self.stops {
             stop.note_timeliness(facts.state.proposals.named(hash), facts);
         }

@@ -11,6 +11,7 @@ use super::stored::{
     DELIVERY, GRACE, Keys, StopVerdict, StoredStop, Sum, deadline, minority_freezes_of,
 };
 use crate::protocol::facts::Facts;
+use crate::protocol::statements::open_stops;
 use althing::internal::guards::is_leftover;
 use althing::internal::stale::{grants_since, is_stale};
 use althing::rules::state::ProposalState;
@@ -64,12 +65,30 @@ pub(super) fn add_new(stops: &mut Stops, membership: &Membership<'_>, facts: Fac
 
 /// Returns whether a sum has ended, because the ledger has taken over or a signer's key was replaced.
 pub(super) fn has_ended(sum: &Sum, state: &State) -> bool {
-    let stop = &sum.verdict.proposal;
+    is_superseded(&sum.verdict.proposal, state) || sum.verdict.has_replaced_key(state)
+}
+
+/// Returns whether the ledger has decided what a sum on this stop stood for.
+fn is_superseded(stop: &Proposal, state: &State) -> bool {
     // Nobody can complete the vote on such a freeze, so nobody could lift it either.
     let is_overtaken_freeze = stop.action.revokes().is_none() && is_stale(state, stop);
-    is_overtaken_freeze
-        || last_passed(&stop.action, state) >= Some(stop.created_at)
-        || sum.verdict.has_replaced_key(state)
+    is_overtaken_freeze || last_passed(&stop.action, state) >= Some(stop.created_at)
+}
+
+/// The stops that can carry no sum, other than one that is stored. A sum denies before it is stored, and another process
+/// may store it with another twin meanwhile. Its first denial must not outlast it.
+pub(super) fn settled_twins(stops: &Stops, state: &State) -> Vec<Digest> {
+    let recorded = open_stops(state).map(|vote| (vote.hash, &vote.content));
+    let pooled = stops
+        .iter()
+        .filter_map(|(hash, stop)| Some((*hash, stop.content(None)?)));
+    let superseded = recorded
+        .chain(pooled)
+        .filter(|(_, stop)| is_superseded(stop, state));
+
+    let sums = stops.values().filter_map(|stop| stop.sum.as_ref());
+    let summed = sums.flat_map(|sum| sum.twins.iter().copied());
+    superseded.map(|(hash, _)| hash).chain(summed).collect()
 }
 
 /// When the ledger last passed this very action.

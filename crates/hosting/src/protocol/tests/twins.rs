@@ -288,6 +288,15 @@ fn members_who_stop_at_once_all_approve_one_twin() {
 }
 
 #[test]
+fn a_heavy_member_approves_the_twin_that_it_can_decide_although_its_own_has_more_weight() {
+    let mut group = TestGroup::of(&[1, 1, 1, 2]);
+    group.pass(&group.present(), authorize("x"));
+    let light = say(&mut group, 0, revoke("x"));
+    say(&mut group, 3, revoke("x"));
+    assert_eq!(twins_to_sign(&Pool::default(), &group, 3), [light]);
+}
+
+#[test]
 fn a_twin_that_ends_or_cannot_be_recorded_does_not_capture_the_stop() {
     for is_over_budget in [false, true] {
         let mut group = group(5);

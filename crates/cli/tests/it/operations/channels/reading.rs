@@ -29,6 +29,8 @@ pub struct Reading {
     pub own_votes: BTreeSet<String>,
     /// The votes that the reader's approval would pass at once.
     pub decides: BTreeSet<String>,
+    /// The models whose open stops it shows, in place of their votes.
+    pub stops: Vec<String>,
 }
 
 impl Reading {
@@ -90,12 +92,13 @@ fn id_of(row: ElementRef<'_>) -> String {
     link.rsplit(['/', '=']).next().unwrap()[..8].to_owned()
 }
 
-/// The options of a server that saves its latest email in the file `letter`.
+/// The options of a server that saves its latest email in the file `letter`, other than one about a waiting stop.
 pub fn mail_options(place: &Place) -> String {
     let program = place.path("sendmail");
     fs::write(
         &program,
-        "#!/bin/sh\n/bin/cat > letter.new && /bin/mv letter.new letter\n",
+        "#!/bin/sh\n/bin/cat > letter.$$\n\
+         /bin/grep -Eq '^Subject:.*vote on (stopping|freezing)' letter.$$ || /bin/mv letter.$$ letter\n",
     )
     .unwrap();
     fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
@@ -170,6 +173,9 @@ impl Reader {
         // A long count moves its command to the next line.
         let screen = screen.replace(":\nalthing status", ": althing status");
         let mut found = Reading::default();
+        let commands = screen.split("To join the stop: althing stop ").skip(1);
+        let models = commands.map(|rest| rest.split(' ').next().unwrap().to_owned());
+        found.stops = Vec::from_iter(models);
         let (counts, lists): (Vec<_>, Vec<_>) = screen
             .lines()
             .partition(|line| line.contains("other version"));
@@ -226,6 +232,10 @@ impl Reader {
     pub fn today(&self) -> Reading {
         let page = Html::parse_document(&self.get("/"));
         let mut found = Reading::default();
+        for link in select(page.root_element(), "[data-topic=stop] a.name") {
+            let (_, rest) = link.attr("href").unwrap().split_once("urn:model:").unwrap();
+            found.stops.push(rest.split('&').next().unwrap().to_owned());
+        }
         let mut kind = None;
         for part in select(page.root_element(), ".today > div > *") {
             if let [heading] = &texts(part, ":scope > h3")[..] {
@@ -281,6 +291,21 @@ impl Reader {
         run_now(&self.place, "status --as member-0 --json")
             .exits(0)
             .json()
+    }
+
+    /// The open votes that stop the whole of these models. Programs still get a notice for each.
+    pub fn votes_to_stop(&self, models: &[String]) -> BTreeSet<String> {
+        let list = run_now(&self.place, "proposal list --json").exits(0).json();
+        let mut ids = BTreeSet::new();
+        for vote in list["proposals"].as_array().unwrap() {
+            let action = vote["action"].to_string();
+            let is_stop = action.contains("revoke-model") || action.contains("emergency-freeze");
+            let is_about = models.iter().any(|model| action.contains(model));
+            if vote["status"] == "open" && is_stop && is_about && !action.contains("grant_id") {
+                ids.insert(vote["proposal_id"].as_str().unwrap()[..8].to_owned());
+            }
+        }
+        ids
     }
 
     pub fn json(&self) -> Reading {
