@@ -4,13 +4,14 @@
 //! [`OpenStop`], which members join with `althing stop` or on the Stop page.
 
 use super::joining::{can_join, freeze_to_sign, rank, stops_to_sign};
-use super::stale::is_for_one_grant;
+use super::stale::{is_for_one_grant, opposing_vote};
 use super::{Prospect, StopMode};
 use crate::authorization::VoteBrief;
 use crate::rules::State;
 use crate::rules::action::{Action, FreezeTarget};
 use crate::rules::kind::{Decision, GrantKind};
 use crate::rules::state::ProposalState;
+use crate::rules::statements::Ballot;
 use crate::values::id::{NodeId, ProposalId};
 use crate::values::time::{Seconds, Timestamp};
 
@@ -62,7 +63,10 @@ impl OpenStop {
         let joinable = |action: &Action| {
             let mut found = votes.to_vec();
             found.retain(|(vote, prospect)| {
-                is_alive(prospect) && can_join(state, vote, action, now)
+                // If the group has since chosen to keep a version, the vote keeps its own warning.
+                is_alive(prospect)
+                    && can_join(state, vote, action, now)
+                    && opposing_vote(state, vote).is_none()
             });
             found
         };
@@ -99,6 +103,24 @@ impl OpenStop {
         }
         behind.sort_by_key(|vote| vote.content.created_at);
 
+        // A member may reject a drill's freeze, and still want to hear that the model is to be revoked.
+        let revoked_since = behind
+            .iter()
+            .find(|vote| vote.content.action.revokes().is_some())
+            .map(|vote| vote.content.created_at);
+        let answers_stop = |vote: &ProposalState, ballot: &Ballot| {
+            vote.content.action.revokes().is_some() || revoked_since < Some(ballot.cast_at)
+        };
+        let mut declined = Vec::new();
+        for vote in &behind {
+            let against = ballots(vote).filter(|it| it.decision != Decision::Approve);
+            declined.extend(
+                against
+                    .filter(|it| answers_stop(vote, it))
+                    .map(|it| it.voter),
+            );
+        }
+
         let mut approvers = Vec::new();
         let mut awaited = Vec::new();
         for (member, _) in state.members.iter() {
@@ -108,13 +130,13 @@ impl OpenStop {
             let can_help = leads.iter().any(|(vote, _)| {
                 vote.electorate.contains_key(&member) && !state.has_approved(vote, member)
             });
-            if can_help && !behind.iter().any(|vote| has_declined(vote, member)) {
+            if can_help && !declined.contains(&member) {
                 awaited.push(member);
             }
         }
 
         let mut to_wake = awaited.clone();
-        let objectors = recent_objectors(&target, state, now);
+        let objectors = recent_objectors(&target, state, now, answers_stop);
         to_wake.retain(|member| !objectors.contains(member));
 
         Some(Self {
@@ -176,14 +198,18 @@ const fn is_alive(prospect: &Prospect) -> bool {
     )
 }
 
-/// Returns whether a member has rejected a vote, or abstains on it.
-fn has_declined(vote: &ProposalState, member: NodeId) -> bool {
-    let cast = vote.electorate.get(&member).and_then(|it| it.vote.as_ref());
-    cast.is_some_and(|cast| cast.ballot.content().decision != Decision::Approve)
+fn ballots(vote: &ProposalState) -> impl Iterator<Item = &Ballot> {
+    let casts = vote.electorate.values().filter_map(|it| it.vote.as_ref());
+    casts.map(|cast| cast.ballot.content())
 }
 
-/// The members who have rejected a stop of the whole target in the last day.
-fn recent_objectors(target: &FreezeTarget, state: &State, now: Timestamp) -> Vec<NodeId> {
+/// The members who have rejected a stop of the whole target in the last day, with a ballot that `counts`.
+fn recent_objectors(
+    target: &FreezeTarget,
+    state: &State,
+    now: Timestamp,
+    counts: impl Fn(&ProposalState, &Ballot) -> bool,
+) -> Vec<NodeId> {
     let is_recent = |at: Timestamp| now < at.saturating_add(Seconds::DAY);
     let mut objectors = Vec::new();
     for vote in state.proposals.latest_about(&target.to_string()) {
@@ -194,8 +220,7 @@ fn recent_objectors(target: &FreezeTarget, state: &State, now: Timestamp) -> Vec
         if !is_recent(vote.deadline) {
             break;
         }
-        for cast in vote.electorate.values().filter_map(|it| it.vote.as_ref()) {
-            let ballot = cast.ballot.content();
+        for ballot in ballots(vote).filter(|it| counts(vote, it)) {
             if ballot.decision == Decision::Reject && is_recent(ballot.cast_at) {
                 objectors.push(ballot.voter);
             }

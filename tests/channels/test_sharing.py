@@ -66,9 +66,8 @@ class Sharing(unittest.TestCase):
         return [email.message_from_bytes(it.read_bytes(), policy=email.policy.default) for it in files]
 
     def mail_about(self, title):
-        return self.mail_with(f"“{title}”, prop")
+        words = f"“{title}”, prop"
 
-    def mail_with(self, words):
         def texts():
             return [" ".join(it.get_content().split()) for it in self.mails() if words in it.get_content()]
 
@@ -80,7 +79,6 @@ class Sharing(unittest.TestCase):
         vote = self.host.run("propose", *action, f"--title={title}", "--as=chair")["proposal_id"]
         self.host.run("vote", vote, "approve", "--as=chair")
         review = self.host.page("/review")
-        # A revocation of all grants is a stop, whose mail names no vote.
         is_stop = action == ["revoke-model", "chat"]
         channels = {
             "ballot": main_text(self.host.page(f"/proposals/{vote}")),
@@ -89,8 +87,13 @@ class Sharing(unittest.TestCase):
             "status": self.host.screen("status", "--as=lab"),
             "proposal show": self.host.screen("proposal", "show", vote),
             "plan": self.host.screen("vote", vote, "approve", "--dry-run", "--as=lab"),
-            "mail": self.mail_with("chair wants to stop chat") if is_stop else self.mail_about(title),
+            "mail": "" if is_stop else self.mail_about(title),
         }
+        if is_stop:
+            # A list has one row for a stop, which leads to its page or its command.
+            channels = {name: channels[name] for name in ("ballot", "proposal show", "plan")}
+            channels["Stop page"] = main_text(self.host.page("/stop?subject=urn:model:chat"))
+            channels["stop"] = self.host.screen("stop", "chat", "--reason=Unsafe", "--dry-run", "--as=lab")
         with self.group.oracle(passed=vote) as oracle:
             is_denied = any(not oracle.allows(it) for it in work)
         self.assertEqual(is_denied, IN_USE in expected or CALLED in expected or (is_denied and UNKNOWN in expected))

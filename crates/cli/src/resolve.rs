@@ -4,10 +4,13 @@ use std::collections::BTreeSet;
 
 use super::error::{CliError, ErrorLayout};
 use super::exit::ExitReason;
+use althing::Decision;
 use althing::authorization::VoteBrief;
 use althing::internal::authorization::Standings;
-use althing::internal::dormant::{is_lost, is_moot_stop};
+use althing::internal::dormant::{is_dormant, is_lost, is_moot_stop};
+use althing::internal::offers::OpenStops;
 use althing::internal::stale::{is_overtaken, lift_since};
+use althing::plan::Prospect;
 use althing::rules::State;
 use althing::rules::names::NameError;
 use althing::rules::state::ProposalState;
@@ -173,6 +176,7 @@ pub fn proposal<'a>(state: &'a State, text: &str) -> Result<&'a ProposalState, C
 pub fn proposal_to_vote_on<'a>(
     state: &'a State,
     text: &str,
+    decision: Decision,
     kept: &[ProposalId],
 ) -> Result<&'a ProposalState, CliError> {
     let subjects = subjects(state, text);
@@ -185,7 +189,10 @@ pub fn proposal_to_vote_on<'a>(
         return Ok(vote);
     }
 
-    let vote = proposal(state, text)?;
+    let vote = proposal(state, text).or_else(|error| match decision {
+        Decision::Approve => Err(error),
+        _ => stop_to_decline(state, &subjects).ok_or(error),
+    })?;
     let mut by_id = state.proposals.with_id_prefix(text);
     let is_named_by_id = by_id.any(|other| other.id == vote.id);
     // The planner refuses to approve an overtaken vote, however it is named.
@@ -217,6 +224,26 @@ pub fn proposal_to_vote_on<'a>(
     Err(error)
 }
 
+/// The main vote of an open stop, if no other vote on its subject is alive. Declining that answers the whole stop.
+fn stop_to_decline<'a>(state: &'a State, subjects: &BTreeSet<String>) -> Option<&'a ProposalState> {
+    let stops = OpenStops::new(state, state.now, |vote| Prospect::of(state, vote)).by_subject();
+    let stop = stops
+        .iter()
+        .find(|stop| subjects.contains(&stop.target.to_string()))?;
+    let is_rival = |vote: &ProposalState| {
+        let is_about = vote
+            .content
+            .action
+            .subject()
+            .is_some_and(|it| subjects.contains(&it));
+        is_about && !stop.has_vote(vote.id) && !is_dormant(state, vote, state.now)
+    };
+    if state.proposals.open().any(is_rival) {
+        return None;
+    }
+    state.proposals.get(stop.main_vote()?)
+}
+
 /// As [`proposal`], but a lost vote counts like any other open one, because it is the likelier one to be withdrawn.
 pub fn proposal_to_withdraw<'a>(
     state: &'a State,
@@ -238,14 +265,18 @@ fn preferred_proposal<'a>(
             .is_some_and(|subject| subjects.contains(&subject))
     };
     let mut matching: Vec<_> = state.proposals.with_id_prefix(text).collect();
-    let open = Vec::from_iter(state.proposals.open().filter(is_about));
+    let mut open = Vec::from_iter(state.proposals.open().filter(is_about));
     let mut preferred = open.clone();
     preferred.retain(|vote| is_preferred(vote));
-    matching.extend(if preferred.len() == 1 {
-        preferred
+    if preferred.len() == 1 {
+        open = preferred;
+    } else if open.iter().all(|vote| is_overtaken(state, vote)) {
+        // They all get the same answer.
+        open = Vec::from_iter(open.pop());
     } else {
-        open
-    });
+        open.retain(|vote| !is_overtaken(state, vote));
+    }
+    matching.extend(open);
     if matching.is_empty() {
         matching = latest(state, text, |_| true);
     }

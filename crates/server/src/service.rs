@@ -367,11 +367,10 @@ impl Service {
         Some(node)
     }
 
-    /// The member whose machine key the server has, or else the one that it signs for. This reads files.
+    /// The member that the server signs for, or else the one whose machine key it has. This reads files.
     pub(crate) fn own_member(&self, state: &State) -> Option<NodeId> {
-        self.node
-            .own_member(state)
-            .or_else(|| self.signs_for(state))
+        self.signs_for(state)
+            .or_else(|| self.node.own_member(state))
     }
 
     /// The key of the member that the service signs for.

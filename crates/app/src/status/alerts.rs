@@ -113,9 +113,7 @@ impl Status<'_> {
         alerts.extend(self.blocks.iter().map(Alert::Blocked));
         alerts.extend(self.dropped.iter().map(Alert::DroppedDecision));
         for stop in &self.pending_stops {
-            // An open stop has one notice for all of its votes.
-            let state = &self.situation.state;
-            if state.open_stop_with(stop.progress.proposal).is_none() {
+            if !stop.is_part_of_open_stop(&self.situation.state) {
                 alerts.push(Alert::PendingStop(stop));
             }
         }

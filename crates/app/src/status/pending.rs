@@ -7,6 +7,7 @@ use althing::rules::state::ProposalState;
 use althing::rules::statements::{hash_of, id_of};
 use althing::{Command, ProposalKind, Subject};
 use althing_hosting::{Node, NodeReport, StopProgress, StopState};
+use althing_views::SettledState;
 use althing_views::wording::names::Names;
 use althing_views::wording::reasons;
 
@@ -36,6 +37,19 @@ impl PendingStop {
 
     pub fn covers(&self, subject: &Subject) -> bool {
         ["*", subject.as_str()].contains(&self.progress.subject.as_str())
+    }
+
+    /// Whether an open stop's notice stands for it. That includes a freeze which can't pass as a minority's, because
+    /// it must not lead members past the revocation.
+    pub fn is_part_of_open_stop(&self, state: &SettledState<'_>) -> bool {
+        let progress = &self.progress;
+        let is_open_freeze = progress.state == StopState::Collecting
+            && progress.kind == ProposalKind::EmergencyFreeze;
+        let mut stops = state.open_stops().iter();
+        stops.any(|stop| {
+            let revokes_it = !stop.is_freeze_only() && stop.target.to_string() == progress.subject;
+            stop.has_vote(progress.proposal) || is_open_freeze && revokes_it
+        })
     }
 
     /// Whether it has enough approvals, stops the whole subject, and only waits for the host.

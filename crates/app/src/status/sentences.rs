@@ -110,7 +110,7 @@ impl Alert<'_> {
     }
 
     /// The commands that follow the alert's [statement](Self::statement).
-    pub fn advice(self, state: &State) -> Vec<Advice> {
+    pub fn advice(self, state: &State, reader: Option<NodeId>) -> Vec<Advice> {
         match self {
             Self::Outage(work) => work
                 .remedy(state)
@@ -121,7 +121,7 @@ impl Alert<'_> {
             Self::RevokedWork(work) => vec![work.dismissal(state)],
             Self::Notice(Notice {
                 stop: Some(stop), ..
-            }) => vec![open_stop::advice(state, stop)],
+            }) => open_stop::advice_for(state, stop, reader),
             Self::OutageElsewhere(work) | Self::WorkEnding(work) => {
                 let advice = work.remedy(state).into_iter();
                 advice.chain(work.sharing_advice()).collect()
@@ -147,7 +147,7 @@ impl Alert<'_> {
             Self::PendingStop(stop) => sentences.extend(stop.reason(names)),
             _ => {}
         }
-        sentences.extend(self.advice(state).iter().map(Advice::sentence));
+        sentences.extend(self.advice(state, reader).iter().map(Advice::sentence));
         sentences.join(" ")
     }
 

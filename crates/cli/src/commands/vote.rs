@@ -72,7 +72,7 @@ pub fn run(
     // The closure runs again if the ledger changes during the confirmation prompt, so print the note only once.
     let has_explained = Once::new();
     vote.signing.run(session, output, &|state| {
-        let proposal = resolve::proposal_to_vote_on(state, &vote.proposal, &kept)?;
+        let proposal = resolve::proposal_to_vote_on(state, &vote.proposal, vote.decision, &kept)?;
         if vote.decision == Decision::Approve {
             refuse_overtaken(state, proposal)?;
         }

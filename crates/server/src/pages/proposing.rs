@@ -33,10 +33,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         return review(source, grant, parameters.take("conclusion")?);
     }
     let kind: Option<ProposalKind> = parameters.take("kind")?;
-    let source = &match kind.map(ProposalKind::matter) {
-        Some(Matter::Brake | Matter::Recall) => source.for_stop(),
-        _ => *source,
-    };
+    let is_stop = kind.is_some_and(|kind| {
+        kind != ProposalKind::LiftFreeze && matches!(kind.matter(), Matter::Brake | Matter::Recall)
+    });
+    let source = &if is_stop { source.for_stop() } else { *source };
     Ok(match kind {
         Some(kind) => desk(
             source,

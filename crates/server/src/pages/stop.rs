@@ -18,7 +18,7 @@ use crate::service::Asker;
 use althing::internal::plan::{StopMode, Wish};
 use althing::internal::stale::{is_stale, stop_target};
 use althing::ledger::signing::ProposalDraft;
-use althing::plan::{Intent, Plan};
+use althing::plan::{Intent, Plan, Prospect};
 use althing::rules::action::FreezeTarget;
 use althing::values::label::Prose;
 use althing::{Decision, ProposalKind, State, Subject, SubjectName, Timestamp};
@@ -29,7 +29,6 @@ use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
 use althing_views::model::standing::has_block;
 use althing_views::model::stop_in_force::{freeze_in_force, revocation_in_force};
-use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::pages::Markup;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::plan::{changes, if_approved};
@@ -48,10 +47,7 @@ fn draft(state: &State, subject: &Subject) -> Result<ProposalDraft, HttpError> {
 pub(super) fn pending_notices(source: &PageSource<'_>, subject: Option<&Subject>) -> Markup {
     let stops = source.pending_stops.iter().filter(|stop| {
         subject.is_none_or(|subject| stop.covers(subject))
-            && source
-                .state
-                .open_stop_with(stop.progress.proposal)
-                .is_none()
+            && !stop.is_part_of_open_stop(&source.state)
     });
     let stops = stops.map(|stop| markup::PendingStopCard {
         vote: stop.progress.proposal,
@@ -224,7 +220,10 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
 
     let can_block = source.asker.operator().is_ok() && !is_blocked(source, &subject);
     let mut signing = source.signing();
-    signing.block = can_block.then(|| subject.clone());
+    // A deciding signature denies here at once, and a block would only hide what the stop has ended.
+    let mut steps = plan.iter().flat_map(|plan| &plan.steps);
+    let decides = steps.any(|step| step.prospect == Prospect::DecidesNow);
+    signing.block = (can_block && !decides).then(|| subject.clone());
 
     let form = markup::StopForm {
         subject: &subject,
@@ -232,10 +231,11 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         actions,
         has_signed: plan.as_ref().is_some_and(is_signed),
         plan: plan
-            .map(|plan| WordedPlan::of(&plan, state, &source.names, &LedgerOnly))
+            .map(|plan| WordedPlan::of(&plan, state, &source.names, &source.visible_work()))
             .map(|plan| parts::join([if_approved(&plan), changes(&source.names, &plan)]))
             .unwrap_or_default(),
         is_blocked: is_blocked(source, &subject),
+        can_block,
         signing,
     };
     let body = parts::join([
@@ -274,6 +274,7 @@ pub(super) async fn sign(
 ) -> Result<Response, HttpError> {
     let subject: Subject = parameters.require("subject")?;
     let choice = StopChoice::take(&mut parameters);
+    let blocks = !parameters.flag(markup::NO_BLOCK);
     let rationale = parameters.take("rationale")?.unwrap_or_default();
     let vote = VoteRequest {
         decision: Decision::Approve,
@@ -291,7 +292,7 @@ pub(super) async fn sign(
     )?;
 
     let blocked = block_in_place(|| {
-        asker.operator().ok().map(|operator| {
+        asker.operator().ok().filter(|_| blocks).map(|operator| {
             blocks::change(
                 &asker.service,
                 &subject,

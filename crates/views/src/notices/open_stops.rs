@@ -8,6 +8,7 @@ use crate::links;
 use crate::model::notices::{Notice, OBJECTION, Topic};
 use crate::model::sections::Urgency;
 use crate::model::stop_in_force::stop_in_force;
+use crate::wording::advice::Advice;
 use crate::wording::names::Names;
 use crate::wording::open_stop;
 use crate::wording::reasons::quoted;
@@ -49,7 +50,8 @@ impl Notice {
                 words => format!("{}: {}", reason.speaker(names), quoted(words)),
             });
         }
-        sentences.push(open_stop::advice(state, stop).sentence());
+        let advice = open_stop::advice_for(state, stop, reader);
+        sentences.extend(advice.iter().map(Advice::sentence));
         notice.detail = sentences.join(" ");
 
         if reader.is_none_or(|reader| stop.awaited.contains(&reader)) {
@@ -123,11 +125,15 @@ impl Notifier<'_> {
         let mut objectors = BTreeSet::new();
         for vote in &stop.votes {
             for objection in vote.objections().filter(|it| objectors.insert(it.member)) {
+                // Only those who have signed get this, so it must not ask them to join.
+                let approver = stop.approvers.first().copied();
+                let notice = Notice::of_stop(self.state, self.names, stop, reader.or(approver))
+                    .unwrap_or_else(|| notice.clone());
                 notices.push(Notice {
                     key: format!("{OBJECTION}{} {}", vote.proposal, objection.member),
                     audience: Some(stop.approvers.clone()),
                     urgency: Urgency::Task,
-                    ..notice.clone().with_topic(Topic::Objection)
+                    ..notice.with_topic(Topic::Objection)
                 });
             }
         }

@@ -44,7 +44,8 @@ fn token_form(has_problem: bool, to: &str) -> Markup {
         }
         p.soft {
             "This server's operator creates one with " code { "althing token create NAME --scope read" } ". Add "
-            code { "--scope submit" } " to vote with your own key, or " code { "--scope sign" } " to have this server sign for its member."
+            code { "--scope submit" } " to vote with your own key, or " code { "--scope sign" } " to have this server sign for its member. "
+            "For someone on call, " code { "--scope stop" } " is enough."
         }
     }
 }

@@ -26,6 +26,7 @@ use crate::wording::names::Names;
 use crate::wording::{thresholds, words};
 use althing::authorization::{GrantStanding, LocalDenial, VoteBrief};
 use althing::internal::authorization::Standings;
+use althing::internal::stale::is_overtaken;
 use althing::records::{UseCounts, UsedName};
 use althing::rules::state::ProposalState;
 use althing::{Action, GrantId, GrantKind, GrantTerms, State, Subject, Timestamp};
@@ -341,10 +342,14 @@ impl<'a> StoryParts<'a> {
 
     /// What will happen unless someone acts, the next event first.
     pub fn future(&self, is_shown: impl Fn(&TimelineEvent<'_>) -> bool) -> Markup {
+        // An open stop has its own row, and nobody can act on an overtaken vote.
+        let is_replaced = |vote: &ProposalState| {
+            is_overtaken(self.state, vote) || self.state.open_stop_with(vote.id).is_some()
+        };
         let events = Vec::from_iter(
             self.events
                 .iter()
-                .filter(|event| !event.is_past && is_shown(event)),
+                .filter(|event| !event.is_past && is_shown(event) && !is_replaced(event.proposal)),
         );
         html! {
             @if !events.is_empty() {

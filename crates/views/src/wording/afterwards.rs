@@ -10,6 +10,7 @@ use crate::layout;
 use crate::model::versions::Position;
 use crate::text::plural;
 use althing::internal::dormant::is_dormant;
+use althing::internal::stale::is_overtaken;
 use althing::plan::{Consequences, GrantChange, VoteForecast};
 use althing::{Action, GrantKind, GrantTerms, ProposalId, Timestamp};
 
@@ -121,6 +122,10 @@ impl Afterwards {
             }
         }
         let mut votes = Vec::from_iter(&found.open_votes);
+        votes.retain(|it| {
+            let vote = state.proposals.get(it.proposal);
+            !vote.is_some_and(|vote| is_overtaken(state, vote))
+        });
         // The list is cut short, so a lost vote must not hide a live one.
         votes.sort_by_cached_key(|it| {
             let vote = state.proposals.get(it.proposal);

@@ -49,15 +49,22 @@ pub fn progress(state: &SettledState<'_>, names: &Names<'_>, stop: &OpenStop) ->
     if let Some(freeze) = freeze
         && revocation.is_none_or(|revocation| revocation.prospect != freeze.prospect)
     {
-        sentences.push(needs(names, "Freezing", freeze));
+        sentences.push(needs(names, "Freezing", freeze, stop));
     }
-    sentences.extend(revocation.map(|part| needs(names, "Revoking", part)));
+    sentences.extend(revocation.map(|part| needs(names, "Revoking", part, stop)));
     sentences.join(" ")
 }
 
-fn needs(names: &Names<'_>, doing: &str, part: &StopPart) -> String {
+fn needs(names: &Names<'_>, doing: &str, part: &StopPart, stop: &OpenStop) -> String {
     let Prospect::NeedsMore { approvals, from } = &part.prospect else {
         return format!("{doing} it can't pass unless members change their votes.");
+    };
+    // Those who have objected are named only if the others are too few.
+    let mut willing = from.clone();
+    willing.retain(|member| stop.awaited.contains(member));
+    let from = match approvals {
+        Some(count) if willing.len() >= *count => &willing,
+        _ => from,
     };
     let count = match approvals {
         Some(1) => "one more approval".to_owned(),
@@ -136,6 +143,22 @@ pub fn advice(state: &State, stop: &OpenStop) -> Advice {
         "To join the stop",
         command(state, &stop.target, stop.is_freeze_only()),
     )
+}
+
+/// What `reader` can do about a stop: join it or object, or else pass the command on.
+pub fn advice_for(state: &State, stop: &OpenStop, reader: Option<NodeId>) -> Vec<Advice> {
+    let join = advice(state, stop);
+    if let Some(reader) = reader.filter(|reader| !stop.awaited.contains(reader)) {
+        let has_approved = stop.approvers.contains(&reader);
+        let passed_on = Advice::new("Call the others now. They run", join.command);
+        return Vec::from_iter(has_approved.then_some(passed_on));
+    }
+    let name = match &stop.target {
+        FreezeTarget::Subject(subject) => layout::argument(state, subject),
+        FreezeTarget::Everything => "'*'".to_owned(),
+    };
+    let object = format!("althing vote {name} reject --reason TEXT");
+    vec![join, Advice::new("To object", object)]
 }
 
 /// The command that stops or only freezes a target.

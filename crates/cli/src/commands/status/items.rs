@@ -129,7 +129,7 @@ pub(super) fn alert(
     }
     text.indented(reasons);
 
-    for advice in alert.advice(state) {
+    for advice in alert.advice(state, reader) {
         text.indented(Text::of(escaped(&advice.to_string())));
     }
     text
@@ -140,7 +140,7 @@ pub(super) fn open_vote(status: &Status<'_>, vote: &ProposalState) -> Text {
     let Situation { state, names, .. } = status.situation;
     let mut remedies = Vec::new();
     for work in status.endings_by(vote.id) {
-        for advice in Alert::WorkEnding(work).advice(state) {
+        for advice in Alert::WorkEnding(work).advice(state, None) {
             if !remedies.contains(&advice) {
                 remedies.push(advice);
             }

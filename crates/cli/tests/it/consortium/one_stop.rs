@@ -67,8 +67,10 @@ fn a_sum_denies_but_stop_exits_with_3_until_one_vote_has_all_the_signatures() {
     let group = group();
     // Statements that are carried as files leave their members no chance to sign each other's votes.
     for name in ["b", "c"] {
-        let line = format!("propose revoke-model urn:m:x --title T --approve --out ../{name}.json");
-        group.ok(name, &line);
+        let line = format!("propose revoke-model urn:m:x --title {name}");
+        let id = group.json(name, &line)["proposal_id"].take();
+        let id = id.as_str().unwrap();
+        group.ok(name, &format!("vote {id} approve --out ../{name}.json"));
     }
     for name in ["b", "c"] {
         group.ok("a", &format!("submit ../{name}.json"));

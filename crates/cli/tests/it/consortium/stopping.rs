@@ -241,10 +241,12 @@ fn a_stop_whose_twin_denies_asks_for_no_more_approvals() {
     group.run("b", "submit c.json").exits(1);
     let stop = group.run("b", "stop urn:m:x --freeze --reason Confirmed --json");
     assert_eq!(stop.json()["stopped"], true);
-    let stops = &group.json("b", "status")["pending_stops"];
-    assert_eq!(
-        (&stops[0]["state"], stops.get(1)),
-        (&"pending".into(), None)
+    let stops = group.json("b", "status")["pending_stops"].take();
+    // The twins' sum may be listed beside the complete one.
+    let states = Vec::from_iter(stops.as_array().unwrap().iter().map(|it| &it["state"]));
+    assert!(
+        !states.is_empty() && states.iter().all(|it| *it == "pending"),
+        "{stops}"
     );
 }
 

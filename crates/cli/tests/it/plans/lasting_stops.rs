@@ -106,9 +106,11 @@ fn a_plain_stop_counts_for_those_who_only_freeze_and_those_who_only_revoke() {
 /// The commands that the plain status gives a member for the open votes.
 fn advice(place: &Place, member: &str) -> Vec<String> {
     let status = place.ok(&format!("status --as {member}")).stdout;
-    let words = Vec::from_iter(status.split_whitespace()).join(" ");
-    let commands = words.split("althing ").skip(1);
-    Vec::from_iter(commands.map(|rest| Vec::from_iter(rest.split(' ').take(4)).join(" ")))
+    let commands = status
+        .lines()
+        .filter_map(|line| line.split_once("althing "));
+    let stops = commands.filter(|(_, command)| command.starts_with("stop "));
+    Vec::from_iter(stops.map(|(_, command)| command.to_owned()))
 }
 
 #[test]
@@ -329,7 +331,7 @@ fn a_member_whose_budget_is_spent_still_casts_the_deciding_ballot() {
     let place = five_members();
     pass(&place, "authorize-model triage");
     let line = |number| format!("stop urn:model:m{number} --revoke --reason R --as ada --json");
-    let mut answers = (0..=50).map(|number| place.run(&line(number)).json());
+    let mut answers = (0..=110).map(|number| place.run(&line(number)).json());
     assert!(answers.any(|answer| answer.to_string().contains("member.budget")));
 
     stop(&place, "triage --freeze", "bea", 3);
@@ -337,4 +339,21 @@ fn a_member_whose_budget_is_spent_still_casts_the_deciding_ballot() {
     let screen = ran.stdout + &ran.stderr;
     assert!(screen.contains("leaves out the revocation"), "{screen}");
     assert_eq!(reason(&place, "triage"), "frozen");
+}
+
+#[test]
+fn the_status_gives_a_way_to_object_and_then_asks_only_the_others() {
+    let place = five_members();
+    pass(&place, "authorize-model triage");
+    stop(&place, "triage", "ada", 3);
+    let status = |member: &str| place.ok(&format!("status --as {member}")).stdout;
+    assert!(status("bea").contains("althing vote triage reject --reason TEXT"));
+
+    place.ok("vote triage reject --reason Harmless --as bea");
+    assert!(!status("bea").contains("althing stop"));
+    let own = status("ada");
+    assert!(
+        own.contains("from cid, dan or eve") && !own.contains("To join"),
+        "{own}"
+    );
 }

@@ -131,3 +131,21 @@ fn a_name_means_the_delegation_whose_parent_is_in_force() {
         again
     );
 }
+
+#[test]
+fn overtaken_votes_neither_crowd_a_plan_nor_make_a_name_ambiguous() {
+    let place = Place::founded();
+    place.pass("authorize-model triage");
+    let leftovers = ["revoke-model triage", "emergency-freeze triage"].map(|it| opened(&place, it));
+    place.pass(FREEZE);
+    place.pass("lift-freeze triage");
+
+    let refused = place.run("vote triage approve --as dan").exits(3);
+    assert!(refused.stderr.says("overtaken"));
+    let plan = place.ok("propose renew triage --duration 30d --title T --as ada");
+    let screen = plan.stdout + &plan.stderr;
+    assert!(
+        leftovers.iter().all(|id| !screen.contains(&id[..8])),
+        "{screen}"
+    );
+}

@@ -108,7 +108,11 @@ pub(super) fn describe(url: &PublicUrl, notice: &Notice) -> String {
     let opening = format!(
         "{} ({}: {}).",
         notice.headline,
-        notice.label,
+        if notice.stop.is_some() {
+            "the vote closes"
+        } else {
+            notice.label
+        },
         moment(notice.at)
     );
     let mut text = format!("{}\n{}\n", escaped(&opening), escaped(&notice.detail));

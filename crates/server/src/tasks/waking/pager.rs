@@ -37,6 +37,8 @@ struct Call {
     /// As it was last seen open.
     stop: OpenStop,
     phase: Phase,
+    /// True once the recipient has been told of it, even if it is about to be asked anew.
+    has_heard: bool,
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,15 +93,25 @@ impl Pager {
         let mut earlier = std::mem::take(&mut self.calls);
         for stop in stops {
             let known = earlier.remove(&stop.target);
+            let has_heard = known.as_ref().is_some_and(|call| call.has_heard);
             if let Some(phase) = self.phase_of(stop, known, member, now) {
                 let stop = stop.clone();
-                self.calls.insert(stop.target.clone(), Call { stop, phase });
+                self.calls.insert(
+                    stop.target.clone(),
+                    Call {
+                        stop,
+                        phase,
+                        has_heard,
+                    },
+                );
             }
         }
 
         for (target, mut call) in earlier {
             call.phase = match call.phase {
-                Phase::New(_) if !call.stop.approvers.contains(&member) => continue,
+                Phase::New(_) if !call.has_heard && !call.stop.approvers.contains(&member) => {
+                    continue;
+                }
                 Phase::Ended(at) => Phase::Ended(at),
                 _ => Phase::Ended(after(now, RECORDING)),
             };
@@ -118,7 +130,7 @@ impl Pager {
         let has_approved = stop.approvers.contains(&member);
         let phase = known.as_ref().map(|call| call.phase);
         if !stop.to_wake.contains(&member) {
-            let has_heard = !matches!(phase, None | Some(Phase::New(_)));
+            let has_heard = known.is_some_and(|call| call.has_heard);
             return (has_heard || has_approved).then_some(Phase::Answered);
         }
 
@@ -127,7 +139,8 @@ impl Pager {
             known.is_some_and(|call| call.stop.is_freeze_only() && !stop.is_freeze_only());
         match phase {
             Some(Phase::New(_)) => phase,
-            Some(Phase::Asked { .. }) if !has_grown => phase,
+            Some(Phase::Asked { .. }) if has_grown => Some(Phase::New(now)),
+            Some(Phase::Asked { .. }) => phase,
             _ => {
                 let earliest = if has_approved {
                     after(now, FINISHING)
@@ -196,6 +209,7 @@ impl Pager {
             // A message that was delayed stands for all the repeats that were due by then.
             let repeats = REPEATS.partition_point(|wait| after(first_at, *wait) <= now);
             call.phase = Phase::Asked { first_at, repeats };
+            call.has_heard = true;
             self.calls.insert(stop.target.clone(), call);
         }
     }
@@ -319,7 +333,7 @@ mod tests {
         assert_eq!(night.messages(100), [(10, First, 1)]);
 
         night.say(0, freeze("b", 3));
-        assert_eq!(night.messages(100), [(0, First, 1)]);
+        assert_eq!(night.messages(2), [(0, First, 1)]);
         night.say(1, revoke("b"));
         assert_eq!(night.messages(10), [(0, First, 1)]);
     }
@@ -336,6 +350,18 @@ mod tests {
 
         night.group.wait(22 * 3_600);
         assert_eq!(night.messages(5), [(0, First, 1)]);
+    }
+
+    #[test]
+    fn the_rejection_of_a_drill_does_not_silence_a_later_revocation() {
+        let mut night = Night::new();
+        let drill = night.say(0, freeze("a", 3));
+        assert_eq!(night.messages(1), [(0, First, 1)]);
+        night.group.vote(4, drill, Decision::Reject).unwrap();
+        assert_eq!(night.messages(400), []);
+
+        night.say(0, revoke("a"));
+        assert_eq!(night.messages(1), [(0, First, 1)]);
     }
 
     #[test]

@@ -34,6 +34,9 @@ const CALL_THE_OTHERS: &str = "Call the other members now, because they may not 
 /// The field which says that the page showed the system as frozen already.
 pub const EXTEND: &str = "extend";
 
+/// The field which says that the page announced no block.
+pub const NO_BLOCK: &str = "no_block";
+
 pub fn link(path: &str, subject: &Subject) -> String {
     links::query(path, [("subject", subject.as_str())])
 }
@@ -138,8 +141,8 @@ pub fn around_ballot(
     }
     html! {
         p.propose { a.button.stop href=(links::open_stop(stop)) { @if stop.is_freeze_only() { "Freeze it" } @else { "Stop it" } } }
-        @if stop.votes.len() == 1 || ballot.0.is_empty() { (ballot) } @else {
-            details.more #part-alone { summary { "Object, or vote on this part alone" } (ballot) }
+        @if stop.votes.len() == 1 || ballot.0.is_empty() { div #own-ballot { (ballot) } } @else {
+            details.more #part-alone { summary { "Object, or vote on this part alone" } div #own-ballot { (ballot) } }
         }
     }
 }
@@ -152,6 +155,7 @@ pub struct StopForm<'a> {
     /// True if the reader has nothing left to sign.
     pub has_signed: bool,
     pub is_blocked: bool,
+    pub can_block: bool,
     /// What the reader's signature would do.
     pub plan: Markup,
     pub signing: Signing,
@@ -189,14 +193,18 @@ pub fn page(state: &SettledState<'_>, names: &Names<'_>, form: &StopForm<'_>) ->
             } @else {
                 (signature(state, names, form, open.is_some(), frozen_until.is_some()))
             }
-            @if form.signing.block.is_some() {
+            @if let Some(open) = open.filter(|open| form.is_freeze_only && !open.is_freeze_only()) {
+                p { "A freeze ends by itself, and others want it revoked." }
+                p.propose { a.button.stop #revoke href=(links::open_stop(open)) { "Review the whole stop" } }
+            }
+            @if form.can_block {
                 form method="post" action=(link("/stop/block", subject)) {
                     label.field { "Or give a reason for a block (optional)" input name="reason" maxlength="1000"; }
                     p { button.second { "Only block it on this server" } }
                 }
             }
             @if let Some(vote) = open.and_then(OpenStop::main_vote) {
-                p.foot { a.link #object href=(LinkStyle::Paths.proposal(vote)) { @if form.has_signed { "Change your vote" } @else { "Object to it" } } }
+                p.foot { a.link #object href={ (LinkStyle::Paths.proposal(vote)) "#own-ballot" } { @if form.has_signed { "Change your vote" } @else { "Object to it" } } }
             }
         }
     }
@@ -224,6 +232,7 @@ fn signature(
     let fields = html! {
         div data-stop=(subject) data-freeze-only[*is_freeze_only] {
             @if *is_freeze_only && is_frozen { input type="hidden" name=(EXTEND) value="on"; }
+            @if form.can_block && signing.block.is_none() { input type="hidden" name=(NO_BLOCK) value="on"; }
             label.field { "What happened? (optional, can never be erased)" textarea name="rationale" rows="2" maxlength="4000" {} }
         }
     };

@@ -11,7 +11,7 @@ use base64::engine::general_purpose::STANDARD as BASE64;
 use scraper::{ElementRef, Html, Selector};
 use serde_json::{Value, json};
 
-use super::stories::readers_key;
+use super::stories::{MODELS, readers_key};
 use super::{Items, Kind};
 use crate::harness::Place;
 use crate::operations::run_now;
@@ -173,9 +173,13 @@ impl Reader {
         // A long count moves its command to the next line.
         let screen = screen.replace(":\nalthing status", ": althing status");
         let mut found = Reading::default();
-        let commands = screen.split("To join the stop: althing stop ").skip(1);
-        let models = commands.map(|rest| rest.split(' ').next().unwrap().to_owned());
-        found.stops = Vec::from_iter(models);
+        for line in screen
+            .lines()
+            .filter(|line| line.starts_with("  ! ") && line.contains(" want"))
+        {
+            let model = MODELS.into_iter().find(|model| line.contains(model));
+            found.stops.push(model.unwrap().to_owned());
+        }
         let (counts, lists): (Vec<_>, Vec<_>) = screen
             .lines()
             .partition(|line| line.contains("other version"));
@@ -293,15 +297,15 @@ impl Reader {
             .json()
     }
 
-    /// The open votes that stop the whole of these models. Programs still get a notice for each.
+    /// The open votes to stop these models. Programs still get a notice for each vote behind an open stop.
     pub fn votes_to_stop(&self, models: &[String]) -> BTreeSet<String> {
         let list = run_now(&self.place, "proposal list --json").exits(0).json();
         let mut ids = BTreeSet::new();
         for vote in list["proposals"].as_array().unwrap() {
-            let action = vote["action"].to_string();
-            let is_stop = action.contains("revoke-model") || action.contains("emergency-freeze");
-            let is_about = models.iter().any(|model| action.contains(model));
-            if vote["status"] == "open" && is_stop && is_about && !action.contains("grant_id") {
+            let is_stop = vote["kind"] == "revoke-model" || vote["kind"] == "emergency-freeze";
+            let subject = vote["subject"].as_str().unwrap();
+            let is_about = models.iter().any(|model| subject.ends_with(model));
+            if vote["status"] == "open" && is_stop && is_about {
                 ids.insert(vote["proposal_id"].as_str().unwrap()[..8].to_owned());
             }
         }

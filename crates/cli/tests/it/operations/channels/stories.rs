@@ -15,7 +15,7 @@ use althing::{
     Seconds, SigningKey, Timestamp,
 };
 
-const MODELS: [&str; 2] = ["fraud", "triage"];
+pub const MODELS: [&str; 2] = ["fraud", "triage"];
 /// The releases are this old when the story is read.
 const AGE_DAYS: u32 = 20;
 
