@@ -90,10 +90,8 @@ class Sharing(unittest.TestCase):
             "mail": "" if is_stop else self.mail_about(title),
         }
         if is_stop:
-            # A list has one row for a stop, which leads to its page or its command.
+            # Lists show the open stop instead of this vote. Like `althing stop`, that is meant to end all use.
             channels = {name: channels[name] for name in ("ballot", "proposal show", "plan")}
-            channels["Stop page"] = main_text(self.host.page("/stop?subject=urn:model:chat"))
-            channels["stop"] = self.host.screen("stop", "chat", "--reason=Unsafe", "--dry-run", "--as=lab")
         with self.group.oracle(passed=vote) as oracle:
             is_denied = any(not oracle.allows(it) for it in work)
         self.assertEqual(is_denied, IN_USE in expected or CALLED in expected or (is_denied and UNKNOWN in expected))

@@ -29,6 +29,7 @@ use althing_views::forms::ProposalForm;
 use althing_views::model::inventory::by_use;
 use althing_views::model::standing::has_block;
 use althing_views::model::stop_in_force::{freeze_in_force, revocation_in_force};
+use althing_views::model::stopped_work::LedgerOnly;
 use althing_views::pages::Markup;
 use althing_views::pages::ballot::{self, BallotForm};
 use althing_views::pages::board::plan::{changes, if_approved};
@@ -231,7 +232,7 @@ pub(super) fn page(source: &PageSource<'_>, parameters: &mut Parameters) -> Cont
         actions,
         has_signed: plan.as_ref().is_some_and(is_signed),
         plan: plan
-            .map(|plan| WordedPlan::of(&plan, state, &source.names, &source.visible_work()))
+            .map(|plan| WordedPlan::of(&plan, state, &source.names, &LedgerOnly))
             .map(|plan| parts::join([if_approved(&plan), changes(&source.names, &plan)]))
             .unwrap_or_default(),
         is_blocked: is_blocked(source, &subject),

@@ -3,6 +3,7 @@
 use std::fs;
 
 use super::following::group;
+use super::stopping::four_members;
 use crate::support::waiting::eventually;
 
 #[test]
@@ -64,15 +65,15 @@ fn the_first_of_more_stops_than_one_message_holds_still_counts() {
 
 #[test]
 fn a_sum_denies_but_stop_exits_with_3_until_one_vote_has_all_the_signatures() {
-    let group = group();
+    let group = four_members();
     // Statements that are carried as files leave their members no chance to sign each other's votes.
-    for name in ["b", "c"] {
+    for name in ["b", "c", "d"] {
         let line = format!("propose revoke-model urn:m:x --title {name}");
         let id = group.json(name, &line)["proposal_id"].take();
         let id = id.as_str().unwrap();
         group.ok(name, &format!("vote {id} approve --out ../{name}.json"));
     }
-    for name in ["b", "c"] {
+    for name in ["b", "c", "d"] {
         group.ok("a", &format!("submit ../{name}.json"));
     }
     eventually(|| group.run("a", "check urn:m:x --json").json()["reason"] == "revoked");
@@ -87,6 +88,9 @@ fn a_sum_denies_but_stop_exits_with_3_until_one_vote_has_all_the_signatures() {
     );
     group.run("b", "check urn:m:x").exits(3);
 
-    group.ok("c", "stop urn:m:x --revoke --reason Unsafe");
+    group
+        .run("c", "stop urn:m:x --revoke --reason Unsafe")
+        .exits(3);
+    group.ok("d", "stop urn:m:x --revoke --reason Unsafe");
     group.ok("b", "stop urn:m:x --revoke --reason Unsafe");
 }

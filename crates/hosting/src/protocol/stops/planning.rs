@@ -8,6 +8,7 @@ use crate::protocol::facts::Facts;
 use althing::internal::joining::{freeze_to_sign, stop_to_join, stops_to_sign, unsigned_twins};
 use althing::internal::offers::OpenStops;
 use althing::internal::plan::StopCounter;
+use althing::internal::stale::is_overtaken;
 use althing::plan::Prospect;
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::ProposalState;
@@ -83,6 +84,10 @@ impl StopCounter for KnownStops<'_> {
             .any(|stop| stop.hash == vote.hash && stop.is_complete())
         {
             return Prospect::DecidesNow;
+        }
+
+        if is_overtaken(state, vote) {
+            return Prospect::of(state, vote);
         }
 
         let membership = Membership::of(state);

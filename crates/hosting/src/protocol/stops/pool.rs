@@ -16,6 +16,7 @@ use crate::protocol::facts::Facts;
 use crate::protocol::statements::{is_recorded, open_stops};
 use althing::internal::authorization::PendingDenial;
 use althing::internal::guards::overtaken_revocations;
+use althing::internal::stale::is_overtaken;
 use althing::rules::decide;
 use althing::rules::statements::{hash_of, id_of};
 use althing::{
@@ -413,10 +414,15 @@ impl Pool {
         let mut lapsed = Vec::new();
         for stop in self.judge(facts.at(facts.certain_time())) {
             let status = stop.recorded.map(|vote| vote.status);
+            // Otherwise every command would load and count each of an incident's twins for the rest of their day.
+            let is_dead = stop.statements.is_empty()
+                && stop
+                    .recorded
+                    .is_some_and(|vote| is_overtaken(facts.state, vote));
             let is_kept = match (status, stop.is_decided()) {
                 (_, true) if stop.is_in_force => true,
                 (Some(ProposalStatus::Passed), _) => false,
-                (Some(ProposalStatus::Open), _) => true,
+                (Some(ProposalStatus::Open), is_decided) => is_decided || !is_dead,
                 (_, true) => !is_old(stop.proposal, facts),
                 (Some(_), false) => false,
                 (None, false) if facts.now < stop.deadline => true,

@@ -191,15 +191,12 @@ pub(crate) fn progress_of_all(pool: &Pool, facts: Facts<'_>) -> Vec<StopProgress
             all.push((stop, StopProgress::of_sum(stop, &membership, facts)));
             continue;
         }
-        let Some(progress) = StopProgress::of(stop, &membership, facts) else {
-            continue;
-        };
         let is_worth_showing = stop.is_complete()
             || !stop.statements.is_empty()
                 && stop.proposal.created_at <= latest_date(facts)
                 && !has_recorded_twin(stop, facts.state)
                 && !is_stale(facts.state, stop.proposal);
-        if is_worth_showing {
+        if is_worth_showing && let Some(progress) = StopProgress::of(stop, &membership, facts) {
             all.push((stop, progress));
         }
     }

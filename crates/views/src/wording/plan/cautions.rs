@@ -228,10 +228,10 @@ impl WordedPlan {
             Caution::Leftover(_) => {
                 self.suggest_before_lift(other, state, names);
                 if has_entry {
-                    return Some("After the lift, it may run again, and that vote can no longer be approved.".to_owned());
+                    return Some("After the lift, it may run again, and nobody is asked to approve that vote.".to_owned());
                 }
                 format!(
-                    "{} has proposed to {}. After the lift, that vote, {id}, can no longer be approved.",
+                    "{} has proposed to {}. After the lift, nobody is asked to approve that vote, {id}.",
                     names.person(other.content.proposer),
                     deed(names, action)
                 )

@@ -92,13 +92,12 @@ fn id_of(row: ElementRef<'_>) -> String {
     link.rsplit(['/', '=']).next().unwrap()[..8].to_owned()
 }
 
-/// The options of a server that saves its latest email in the file `letter`, other than one about a waiting stop.
+/// The options of a server that saves its latest email in the file `letter`, and each one in a file `sent.*`.
 pub fn mail_options(place: &Place) -> String {
     let program = place.path("sendmail");
     fs::write(
         &program,
-        "#!/bin/sh\n/bin/cat > letter.$$\n\
-         /bin/grep -Eq '^Subject:.*vote on (stopping|freezing)' letter.$$ || /bin/mv letter.$$ letter\n",
+        "#!/bin/sh\n/bin/cat > part.$$ && /bin/ln part.$$ sent.$$ && /bin/mv part.$$ letter\n",
     )
     .unwrap();
     fs::set_permissions(&program, Permissions::from_mode(0o755)).unwrap();
@@ -372,10 +371,16 @@ impl Reader {
         let keys: Vec<String> = wait_for("the first round of mail", || {
             serde_json::from_value(self.side_file("mail.json")?).ok()
         });
-        let letter = fs::read_to_string(self.place.path("letter")).unwrap_or_default();
-        let letter = letter.replace('\r', "");
-        let body = letter.split_once("\n\n").unwrap_or_default().1;
-        let text = String::from_utf8(BASE64.decode(body.replace('\n', "")).unwrap()).unwrap();
+        // A waiting stop has a mail of its own.
+        let mut text = String::new();
+        for file in fs::read_dir(self.place.path("")).unwrap() {
+            let file = file.unwrap();
+            if file.file_name().to_string_lossy().starts_with("sent.") {
+                let letter = fs::read_to_string(file.path()).unwrap().replace('\r', "");
+                let body = letter.split_once("\n\n").unwrap().1.replace('\n', "");
+                text += &String::from_utf8(BASE64.decode(body).unwrap()).unwrap();
+            }
+        }
 
         // A freeze's key has the same form as a grant's.
         let freezes = self.status()["freezes"].to_string();
