@@ -124,8 +124,8 @@ class Stop(unittest.TestCase):
             terminal.read_until("Sign this?")
             self.althing(f"vote {lift} approve --as bo")
             terminal.answer("", "")
-            terminal.answer("Revoke triage permanently? [y/N]", "")
-            self.assertEqual(terminal.exit_code(), 1)
+            terminal.read_until("overtaken")
+            self.assertEqual(terminal.exit_code(), 3)
         self.assertTrue(self.is_allowed())
 
     def test_neither_enter_nor_quiet_nor_a_script_signs_an_offer(self):
