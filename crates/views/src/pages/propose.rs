@@ -52,7 +52,7 @@ pub fn kinds() -> Markup {
             }
             article {
                 h3 { "Stop a system" }
-                p { "Freeze it for three days, while the board decides what to do." }
+                p { "Vote to end its approval, or only to freeze it for three days." }
                 p.propose { a.stop href="/stop" { "Choose the system" } }
             }
         }
