@@ -51,7 +51,7 @@ fn another_members_revocation_is_offered_and_signed_only_if_it_is_accepted() {
 }
 
 #[test]
-fn no_leftover_vote_undoes_a_lift_without_a_warning() {
+fn no_leftover_vote_undoes_a_lift() {
     let world = World::new(3);
     let leftovers = [freeze("x", 3), revoke("x")].map(|action| say(&world, 1, action));
     freeze_and_lift(&world, 2);
@@ -59,7 +59,7 @@ fn no_leftover_vote_undoes_a_lift_without_a_warning() {
     for leftover in leftovers {
         let intent = Intent::vote(leftover, Decision::Approve, Prose::default());
         let plan = world.node(2).unwrap().prepare(world.ids[2], &intent);
-        assert!(plan.unwrap().opposing_vote().is_some());
+        assert_eq!(plan.unwrap_err().code(), "grant.contested");
     }
     for revokes in [true, false] {
         assert!(stop(&world, 2, revokes).other_stops().is_empty());

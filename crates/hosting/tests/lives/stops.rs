@@ -133,7 +133,7 @@ fn a_complete_stop_is_recorded_even_if_its_signers_are_gone() {
 }
 
 #[test]
-fn split_identical_freezes_are_joined_by_the_next_command() {
+fn split_identical_freezes_deny_and_are_joined_by_the_next_command() {
     let world = World::new(4);
     world.stop(0);
     for member in [1, 2] {
@@ -144,7 +144,7 @@ fn split_identical_freezes_are_joined_by_the_next_command() {
         world.cut_off(member, false);
     }
     world.settle();
-    assert_eq!(world.answer(3, "x"), "granted");
+    assert_eq!(world.answer(3, "x"), "frozen");
     let sign = |member| {
         let mut key = world.key(member, &world.view(member).state);
         world
@@ -307,7 +307,7 @@ fn a_grant_from_a_peer_allows_nothing() {
 fn a_flood_of_stops_crowds_out_no_other_members() {
     let world = World::new(3);
     let genuine = signed(&world, &[0, 2], revoke("x"));
-    let flood = (0..40).flat_map(|number| signed(&world, &[1], revoke(&format!("m{number}"))));
+    let flood = (0..110).flat_map(|number| signed(&world, &[1], revoke(&format!("m{number}"))));
     let flood: Vec<_> = flood.collect();
     world.stop(0);
     assert_eq!(plant(&world, &genuine[..2]), "granted");
@@ -319,7 +319,7 @@ fn a_flood_of_stops_crowds_out_no_other_members() {
             .proposals
             .open()
             .count(),
-        33
+        103
     );
     assert_eq!(plant(&world, &genuine[2..]), "revoked");
 }

@@ -3,6 +3,7 @@
 use super::story::{MODEL, Signing, Story, proposal};
 use althing::internal::outcome::ProposalOutcome;
 use althing::internal::plan::Wish;
+use althing::internal::stale::{is_for_one_grant, is_overtaken};
 use althing::plan::{Plan, Prospect, StatementDraft};
 use althing::rules::action::FreezeTarget;
 use althing::rules::state::{ProposalState, ProposalStatus};
@@ -196,8 +197,10 @@ impl Findings {
             let is_named = worded.warnings.iter().any(|it| it.vote == Some(id));
             match &step.action {
                 Action::LiftFreeze { .. } => self.require(
-                    is_named || !vote.content.action.is_stop(),
-                    "2. A lift's plan names every overlapping stop.",
+                    is_named
+                        || !vote.content.action.is_stop()
+                        || is_overtaken(before.state(), vote),
+                    "2. A lift's plan names every overlapping stop that is not overtaken.",
                     id,
                     "no warning names it",
                 ),
@@ -241,6 +244,12 @@ impl Findings {
 
         match story.clone().approve(member, vote.id) {
             Ok(plan) => {
+                self.require(
+                    is_for_one_grant(&vote.content.action) || !is_leftover(story, vote),
+                    "4. No leftover is signed, except the revocation of one grant.",
+                    vote.id,
+                    "the planner signs it",
+                );
                 let warnings = worded(story, &plan).warnings;
                 self.require(
                     warnings
@@ -252,8 +261,8 @@ impl Findings {
                 );
             }
             Err(refusal) => self.require(
-                false,
-                "4. A stop from before a lift can be approved by its id.",
+                is_overtaken(story.state(), vote),
+                "4. A stop from before a lift can be approved by its id, unless it is overtaken.",
                 vote.id,
                 &format!("the host accepts an approval, and the planner says \"{refusal}\""),
             ),
