@@ -146,7 +146,7 @@ fn does_as_much(open: &Action, wanted: &Action) -> bool {
 
 /// The votes that `member` still has to approve because it has approved a *twin*: an identical stop that was proposed
 /// within a day. Of each set of twins, only one needs the approval: one that it would decide, or else the one of the
-/// highest [`rank`]. None does once one has enough. The votes in `except` can't be recorded, so they are passed
+/// highest `rank`. None does once one has enough. The votes in `except` can't be recorded, so they are passed
 /// over.
 ///
 /// Revocations come first, because a freeze needs no approval once they are decided.
