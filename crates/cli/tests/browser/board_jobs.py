@@ -347,7 +347,7 @@ def company_login(site, tools):
     chair.click("main a.stop >> nth=0")
     sign(chair)
     says(chair, "blocked here")
-    chair.click(".stopping h3 a >> nth=-1")
+    chair.click("#object")
     says(chair, "chair@clinic.example had this server sign “approve” for visitor")
     site.inspect(chair, "company-login")
     upload(site, chair, ["Menu planner;Kitchen;Plans meals;low;;"])
