@@ -1,4 +1,4 @@
-//! Whoever is on call can stop, and nothing else.
+//! The person on call can stop, and nothing else.
 
 use althing::rules::action::FreezeTarget;
 use althing::testing::actions;

@@ -37,7 +37,7 @@ struct Call {
     /// As it was last seen open.
     stop: OpenStop,
     phase: Phase,
-    /// True once the recipient has been told of it, even if it is about to be asked anew.
+    /// True once the recipient has been told of it, even if it is about to be asked again.
     has_heard: bool,
 }
 
