@@ -79,6 +79,15 @@ impl Input<'_> {
             .map_or(Ok(false), |arguments| has_fields_beside(arguments, &[]))
     }
 
+    fn unchecked_number(&self, limit: &str) -> Result<Option<UncheckedNumber>, String> {
+        let Some(arguments) = self.arguments else {
+            return Ok(None);
+        };
+        let unlisted = Declared::default();
+        let tool = self.declared.as_ref().unwrap_or(&unlisted);
+        unchecked_number(Object::parse(arguments.get())?.fields(), tool, limit)
+    }
+
     fn read(&self, place: &Place) -> Result<Reading, String> {
         let unlisted = Declared::default();
         read(
@@ -161,9 +170,7 @@ impl Mappings {
                 advice.limit = omission;
                 Some(OMITTED.to_owned())
             } else if input.unmatched.contains(limit)
-                && let Some(arguments) = input.arguments
-                && let Some(number) =
-                    unchecked_number(Object::parse(arguments.get())?.fields(), limit)?
+                && let Some(number) = input.unchecked_number(limit)?
             {
                 advice.unchecked = Some(number);
                 Some(OMITTED.to_owned())

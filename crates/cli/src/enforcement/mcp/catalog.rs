@@ -38,6 +38,18 @@ pub struct Declared {
     pub unions: BTreeMap<ArgumentPath, Vec<Union>>,
 }
 
+impl Declared {
+    /// The schema of a flat object, such as a form, with these numbers.
+    pub fn of_numbers(names: &[String]) -> Self {
+        let mut declared = Self::default();
+        for name in names {
+            declared.paths.insert(below(&[], name), Vec::new());
+            declared.numbers.insert(below(&[], name));
+        }
+        declared
+    }
+}
+
 pub fn below(parent: &[String], key: &str) -> ArgumentPath {
     [parent, &[key.to_owned()]].concat()
 }
@@ -226,7 +238,7 @@ impl<'a> Walk<'a> {
     }
 }
 
-fn is_number_type(name: &Value) -> bool {
+pub fn is_number_type(name: &Value) -> bool {
     match name {
         Value::Array(names) => names.iter().any(is_number_type),
         _ => name == "number" || name == "integer",

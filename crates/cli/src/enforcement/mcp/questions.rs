@@ -4,17 +4,25 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use super::calls::{Calls, key};
+use super::catalog::is_number_type;
 use super::claims::Call;
 use super::message::Object;
 
 /// How many of the server's own requests are remembered. An answer to an older one counts as unknown.
 const MAX_QUESTIONS: usize = 1_000;
 
-/// The names of a form's fields.
-pub type Fields = Vec<String>;
+#[derive(Clone)]
+pub struct Field {
+    name: String,
+    is_number: bool,
+}
+
+/// The fields of a form.
+pub type Fields = Vec<Field>;
 
 /// Forms by their keys in `inputRequests`.
 pub type Forms = BTreeMap<String, Fields>;
@@ -35,7 +43,13 @@ fn fields_of(request: &Object<'_>) -> Fields {
         .and_then(|params| params.object("requestedSchema"))
         .and_then(|schema| schema.object("properties"))
         .unwrap_or_default();
-    let fields = properties.fields().map(|(field, _)| field.to_owned());
+    let fields = properties.fields().map(|(name, schema)| {
+        let schema: Value = serde_json::from_str(schema.get()).unwrap_or_default();
+        Field {
+            name: name.to_owned(),
+            is_number: is_number_type(&schema["type"]),
+        }
+    });
     fields.collect()
 }
 
@@ -50,6 +64,8 @@ pub struct ClientAnswers<'a> {
     pub forms: Vec<Object<'a>>,
     /// The form fields that the answers omit, and so leave to the server.
     pub omitted: Vec<String>,
+    /// The fields that the forms declare as numbers, and that the answers fill in.
+    pub numbers: Vec<String>,
     /// True if the guard has not seen a question, so that any field may have been omitted.
     pub is_unknown: bool,
 }
@@ -96,9 +112,14 @@ impl<'a> ClientAnswers<'a> {
 
         if !is_declined(&answer) {
             self.is_unknown |= form.is_none();
-            let fields = form.into_iter().flatten();
-            let omitted = fields.filter(|field| content.exact(field).is_none());
+            let names = form.into_iter().flatten().map(|field| &field.name);
+            let omitted = names.filter(|name| content.exact(name).is_none());
             self.omitted.extend(omitted.cloned());
+        }
+        for field in form.into_iter().flatten() {
+            if field.is_number && content.has(&field.name) {
+                self.numbers.push(field.name.clone());
+            }
         }
         self.each.push(text);
         self.forms.push(content);

@@ -1,10 +1,13 @@
 //! A limit that matches no argument. Any number in a call could then be the amount, so the call may hold none.
 
+use std::collections::BTreeSet;
+
 use serde_json::value::RawValue;
 
 use super::arguments::{Input, is_for, limited, states};
+use super::catalog::{ANY_KEY, ArgumentPath, Declared, below};
 use super::guard::{Checked, Guard};
-use super::message::{Object, items, scalar};
+use super::message::{Object, folded, items, scalar};
 use super::reading::is_json;
 use crate::error::CliError;
 use althing_hosting::internal::Lease;
@@ -87,13 +90,67 @@ fn counts_calls(limit: &str) -> bool {
     matches!(limit, "max_uses" | "max_rate") || limit.starts_with("max_rate_")
 }
 
+/// What a schema says about one value in a call.
+struct Schema<'a> {
+    tool: &'a Declared,
+    /// The declared arguments that the value may stand for. There are none in a free-form object.
+    paths: BTreeSet<&'a [String]>,
+}
+
+impl Schema<'_> {
+    fn of_field(&self, key: &str) -> Self {
+        let mut paths = BTreeSet::new();
+        for path in self.tool.paths.keys() {
+            if let Some((name, parent)) = path.split_last()
+                && self.paths.contains(parent)
+                && self.applies(parent, name, key)
+            {
+                paths.insert(path.as_slice());
+            }
+        }
+        for (at, start) in self.tool.loops.iter().rev() {
+            if paths.contains(at.as_slice()) {
+                paths.insert(start.as_slice());
+            }
+        }
+        Self { paths, ..*self }
+    }
+
+    /// Whether the field that `parent` declares as `name` could be a call's field `key`.
+    fn applies(&self, parent: &[String], name: &str, key: &str) -> bool {
+        if name != ANY_KEY {
+            return folded(name) == folded(key);
+        }
+        // A named field has a type of its own, but only in the variants that name it.
+        !self.tool.paths.contains_key(&below(parent, key)) || self.tool.unions.contains_key(parent)
+    }
+
+    fn is_number(&self) -> bool {
+        let mut paths = self.paths.iter();
+        paths.any(|path| self.tool.numbers.contains(*path))
+    }
+
+    /// Whether a number is declared inside the value, or could be where a type recurs.
+    fn may_hold_number(&self) -> bool {
+        let is_inside =
+            |inner: &ArgumentPath| self.paths.iter().any(|path| inner.starts_with(path));
+        self.tool.numbers.iter().any(is_inside)
+            || self.tool.loops.iter().any(|(at, _)| is_inside(at))
+    }
+}
+
 /// Finds a number in the fields, at any depth, that is not checked under the limit's own name.
 pub fn unchecked_number<'a>(
     fields: impl Iterator<Item = (&'a str, &'a RawValue)>,
+    tool: &Declared,
     limit: &str,
 ) -> Result<Option<UncheckedNumber>, String> {
+    let root = Schema {
+        tool,
+        paths: BTreeSet::from([&[][..]]),
+    };
     for (key, value) in fields {
-        if let Some(path) = find_number(key, value, limit)? {
+        if let Some(path) = find_number(key, value, &root.of_field(key), limit)? {
             let limit = limit.to_owned();
             return Ok(Some(UncheckedNumber { limit, path }));
         }
@@ -102,13 +159,18 @@ pub fn unchecked_number<'a>(
 }
 
 /// The path of the first number in the field `key`.
-fn find_number(key: &str, value: &RawValue, limit: &str) -> Result<Option<String>, String> {
-    if is_for(limit, key) {
+fn find_number(
+    key: &str,
+    value: &RawValue,
+    schema: &Schema<'_>,
+    limit: &str,
+) -> Result<Option<String>, String> {
+    if is_for(limit, key) || value.get() == "null" {
         return Ok(None);
     }
     if value.get().starts_with('[') {
         for item in items(value)? {
-            if let Some(path) = find_number(key, item, limit)? {
+            if let Some(path) = find_number(key, item, schema, limit)? {
                 return Ok(Some(path));
             }
         }
@@ -116,13 +178,17 @@ fn find_number(key: &str, value: &RawValue, limit: &str) -> Result<Option<String
     }
     if value.get().starts_with('{') {
         for (name, field) in Object::parse(value.get())?.fields() {
-            if let Some(path) = find_number(name, field, limit)? {
+            if let Some(path) = find_number(name, field, &schema.of_field(name), limit)? {
                 return Ok(Some(format!("{key}.{path}")));
             }
         }
         return Ok(None);
     }
-    Ok(is_number(&scalar(key, value)?).then(|| key.to_owned()))
+
+    // A server converts whatever it is sent for a number, such as "inf", and parses a string that stands for an object.
+    let text = scalar(key, value)?;
+    let is_declared = schema.is_number() || is_json(&text) && schema.may_hold_number();
+    Ok((is_declared || is_number(&text)).then(|| key.to_owned()))
 }
 
 /// Whether a server might read a text as a number, with or without a currency or unit, or as JSON that has one.
@@ -133,13 +199,19 @@ fn is_number(text: &str) -> bool {
 
     let is_currency = |c: char| !c.is_alphanumeric() || c.is_ascii_uppercase();
     let text = text.trim_start_matches(is_currency).to_lowercase();
-    // JavaScript's `Number` reads these bases.
-    if ["0x", "0o", "0b"].iter().any(|base| text.starts_with(base)) {
+    // Python allows underscores between digits, also before an exponent.
+    let text = text.replace('_', "");
+    // JavaScript's `Number` reads these bases. A UUID or a commit may start with `0b` too, but has other digits.
+    if let Some(digits) = text.strip_prefix("0b") {
+        let mut digits = digits.chars().take_while(|c| !c.is_whitespace());
+        return digits.all(|c| c.is_digit(2));
+    }
+    if text.starts_with("0x") || text.starts_with("0o") {
         return true;
     }
 
     let number = text.trim_end_matches(|c: char| !c.is_numeric());
-    let is_separator = |c: char| c.is_whitespace() || ".,_'".contains(c);
+    let is_separator = |c: char| c.is_whitespace() || ".,'".contains(c);
     let has_only_digits = number.chars().all(|c| c.is_numeric() || is_separator(c));
     !number.is_empty() && (has_only_digits || number.parse::<f64>().is_ok())
 }
@@ -161,6 +233,8 @@ mod tests {
             ("900 euros", true),
             ("９００", true),
             ("0x384", true),
+            ("0b1110000100", true),
+            ("9_0e1", true),
             (r#"{"total": 900}"#, true),
             ("", false),
             ("true", false),
@@ -168,6 +242,8 @@ mod tests {
             ("2027-01-08", false),
             ("report-2.txt", false),
             ("3f2a91c0", false),
+            ("0bcdefa", false),
+            ("0b101010-1010-4010-8010-101010101010", false),
             ("Meet me at 5", false),
             ("[Invoice 7] is late", false),
             (r#"{"to": "ann"}"#, false),

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::arguments::{ContextAdvice, Mappings, OMITTED, is_for, largest};
+use super::catalog::Declared;
 use super::message::Object;
 use super::questions::ClientAnswers;
 use super::unmatched::unchecked_number;
@@ -87,7 +88,9 @@ impl<'a> Values<'a> {
         let is_mapped = |field: &str| self.mappings.is_form_field(field, |key| is_for(limit, key));
         let fields = answers.forms.iter().flat_map(Object::fields);
         let unmapped = fields.filter(|(field, _)| !is_mapped(field));
-        if let Some(number) = unchecked_number(unmapped, limit)? {
+        if let Some(number) =
+            unchecked_number(unmapped, &Declared::of_numbers(&answers.numbers), limit)?
+        {
             self.advice.unchecked = Some(number);
             let key = self.mappings.key_for(limit);
             self.amounts.insert(key.to_owned(), OMITTED.to_owned());

@@ -513,6 +513,77 @@ fn no_number_passes_while_a_limit_matches_no_argument() {
 }
 
 #[test]
+fn any_value_of_an_argument_that_is_declared_as_a_number_counts_as_one() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let number = json!({"type": "number"});
+    let text = json!({"type": "string"});
+    let order = json!({"$ref": "#/$defs/Order"});
+    let schema = json!({
+        "properties": {
+            "total": {"anyOf": [number, {"type": "null"}]},
+            "parts": {"items": {"type": ["integer", "null"]}},
+            "shares": {"properties": {"note": text}, "additionalProperties": number},
+            "order": order,
+            "to": text,
+        },
+        "$defs": {"Order": {"properties": {"sum": number, "note": text, "parent": order}}},
+    });
+    let mcp = &mut connect_to(&group, "", &json!([{"name": "pay", "inputSchema": schema}]));
+    // The last column is the argument that the denial advises to map.
+    let cases = [
+        (json!({"total": "9_0e1"}), Some("total")),
+        (json!({"total": "inf"}), Some("total")),
+        (json!({"total": "nan"}), Some("total")),
+        (json!({"total": true}), Some("total")),
+        (json!({"Total": "inf"}), Some("Total")),
+        (json!({"parts": [null, "inf"]}), Some("parts")),
+        (json!({"shares": {"ann": "inf"}}), Some("shares.ann")),
+        (
+            json!({"order": {"parent": {"parent": {"sum": "inf"}}}}),
+            Some("order.parent.parent.sum"),
+        ),
+        (json!({"order": r#"{"sum": Infinity}"#}), Some("order")),
+        (json!({"to": "9_0e1"}), Some("to")),
+        (json!({"to": "0b1110000100"}), Some("to")),
+        (json!({"total": null, "parts": [null]}), None),
+        (json!({"shares": {"note": "inf"}}), None),
+        (json!({"order": {"parent": {"note": "inf"}}}), None),
+        (json!({"to": "inf"}), None),
+        (json!({"to": r#"{"name": "ann"}"#}), None),
+        (json!({"to": "0b7c1e52-9d3a-4f60-8a41-6c2f0e9b7d15"}), None),
+        (json!({"to": "0b3f9a1"}), None),
+    ];
+    for (arguments, unmapped) in &cases {
+        let params = json!({"name": "pay", "arguments": arguments});
+        let result = &mcp.send(&call(&params.to_string())).json()["result"];
+        if let Some(path) = unmapped {
+            assert_eq!(result["isError"], true, "{arguments}");
+            let advice = format!("--map amount={path} (this call)");
+            assert!(
+                result.to_string().contains(&advice),
+                "{arguments}: {result}"
+            );
+        } else {
+            assert_eq!(result["content"], "done", "{arguments}");
+        }
+    }
+    let forwarded = cases.iter().filter(|case| case.1.is_none());
+    assert_eq!(actions(&group), forwarded.count());
+}
+
+#[test]
+fn any_answer_in_a_field_that_is_declared_as_a_number_counts_as_one() {
+    let group = Group::granting("authorize-agent booker --scope max_amount=100");
+    let mcp = &mut connect_to(&group, "", &tools_with_a_total());
+    let mut question = form(&[]);
+    question["params"]["requestedSchema"]["properties"] = json!({"total": {"type": "number"}, "amount": {"type": "number"}, "to": {"type": "string"}});
+    ask(mcp, 1, "tools/call", json!({"name": "pay"}), &[&question]);
+    let refusal = refusal_of(mcp, &json!({"total": "inf", "amount": 80})).unwrap();
+    assert!(refusal.contains("--map amount=total"), "{refusal}");
+    assert_eq!(refusal_of(mcp, &json!({"to": "inf", "amount": 80})), None);
+}
+
+#[test]
 fn another_tools_amount_lets_numbers_pass_only_once_the_operator_has_mapped_it() {
     const BOTH: &str = "--map amount --map amount=total";
     let group = Group::granting("authorize-agent booker --scope max_amount=100");
