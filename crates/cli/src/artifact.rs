@@ -15,6 +15,7 @@ use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use althing::artifacts::Artifact;
 use althing::values::digest::Digest;
+use althing_views::layout::escaped;
 
 pub use denial::FilesDenial;
 
@@ -108,4 +109,15 @@ pub fn read(named: &str) -> Result<Artifact, CliError> {
         }
         failure
     })
+}
+
+/// Says so if `named` is only one of the files that a model's weights are split into, such as
+/// `model-00001-of-00003.gguf`. A server that is given one shard loads the others beside it.
+pub fn one_shard(named: &str) -> Option<String> {
+    let path = Path::new(named);
+    let (first, total) = path.file_stem()?.to_str()?.rsplit_once("-of-")?;
+    let (_, index) = first.rsplit_once('-')?;
+    let (index, total) = (index.parse::<u32>().ok()?, total.parse::<u32>().ok()?);
+    (total > 1 && index <= total && path.is_file())
+        .then(|| format!("{} is one of {total} shards", escaped(named)))
 }

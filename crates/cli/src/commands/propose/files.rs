@@ -44,6 +44,10 @@ impl NamedFiles {
                 && value.bytes().all(|byte| byte.is_ascii_hexdigit());
             if is_prefix && !Path::new(value).exists() {
                 prefixes.push(value.to_ascii_lowercase());
+            } else if let Some(shard) = artifact::one_shard(value) {
+                let message = format!("{shard}, so the others could be replaced unnoticed");
+                return Err(CliError::usage("artifact.shard", message)
+                    .hint("give --artifact the folder that holds all the shards, here and to `althing run`"));
             } else {
                 let artifact = artifact::read(value)?;
                 warn_of_lfs_pointers(Path::new(value), &artifact, session);

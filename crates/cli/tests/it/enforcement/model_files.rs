@@ -202,3 +202,48 @@ fn a_wrapper_says_that_its_grant_was_replaced_and_not_that_its_files_changed() {
         "{log}"
     );
 }
+
+#[test]
+fn a_proposal_refuses_one_shard_and_takes_its_folder() {
+    let group = Group::granting("authorize-model other");
+    let propose = |files: &str| {
+        group.run(&format!(
+            "propose authorize-model triage --artifact {files} --title T --json"
+        ))
+    };
+    let shards = [
+        "model-00001-of-00003.gguf",
+        "model-00002-of-00002.safetensors",
+    ];
+    let whole = ["model-00001-of-00001.gguf", "best-of-3.gguf"];
+    write_folder(&group.0, "part-1-of-2", &shards.map(|name| (name, name)));
+    write_folder(&group.0, "whole", &whole.map(|name| (name, name)));
+
+    for shard in shards {
+        let refusal = propose(&format!("part-1-of-2/{shard}")).exits(2).json();
+        assert_eq!(refusal["error"]["code"], "artifact.shard");
+    }
+    propose("part-1-of-2").exits(0);
+    for file in whole {
+        propose(&format!("whole/{file}")).exits(0);
+    }
+}
+
+#[test]
+fn a_grant_that_names_one_shard_still_runs_with_a_warning() {
+    let group = Group::granting("authorize-model other");
+    for name in ["model-00001-of-00003.gguf", "model.gguf"] {
+        group.0.file(name, "weights");
+    }
+    group.decide("authorize-model triage --artifact model.gguf");
+    let run = |file: &str| {
+        group
+            .run(&format!("run triage --artifact {file} -- echo ran"))
+            .exits(0)
+    };
+
+    let shard = run("model-00001-of-00003.gguf");
+    assert_eq!(shard.stdout, "ran\n");
+    assert!(shard.stderr.contains("one of 3 shards"), "{}", shard.stderr);
+    assert_eq!(run("model.gguf").stderr, "");
+}
