@@ -191,7 +191,8 @@ def test_denied_starts_are_carried_over(restored):
     host = restored("operator")
     assert host.attempt(f"run {DENIED} --kind model -- /bin/true").returncode == 3
     events = [record for record in host.lines("records export") if record.get("subject") == DENIED]
-    assert json.loads(events[-1]["output"])["count"] == 2, events
+    # The stored start has a record of its own, unless the release's last refusal was less than a minute ago.
+    assert sum(json.loads(event["output"])["count"] for event in events[1:]) == 2, events
 
 
 def test_a_replica_logs_in_with_its_stored_token(restored):

@@ -252,23 +252,20 @@ impl Authority {
         let Self::Local { node, records, .. } = self else {
             return self.count_denial(decision, context);
         };
-        let due = EnforcementPoints::of(node).count_denied_start(&decision.subject, decision.at);
-        let problem = match due {
-            Ok(None) => None,
-            Ok(Some(count)) => {
-                let event = RecordEvent::new(EventKind::Denied, decision.at)
-                    .with_count(count)
-                    .with_subject(decision.subject.clone())
-                    .with_request(DeniedRequest::new(decision.kind, context))
-                    .with_ended_grant(ended_grant(node, decision, context))
-                    .with_detail(decision.cause());
-                records
-                    .append_events(vec![event])
+        let refusal = RecordEvent::new(EventKind::Denied, decision.at)
+            .with_subject(decision.subject.clone())
+            .with_request(DeniedRequest::new(decision.kind, context))
+            .with_ended_grant(ended_grant(node, decision, context))
+            .with_detail(decision.cause());
+        let problem =
+            match EnforcementPoints::of(node).count_denied_start(&decision.subject, refusal) {
+                Ok(due) if due.is_empty() => None,
+                Ok(due) => records
+                    .append_events(due)
                     .err()
-                    .map(|error| error.to_string())
-            }
-            Err(error) => Some(error.to_string()),
-        };
+                    .map(|error| error.to_string()),
+                Err(error) => Some(error.to_string()),
+            };
         if let Some(problem) = problem {
             warn("the denial was not recorded", &problem);
         }

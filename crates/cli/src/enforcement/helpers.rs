@@ -18,7 +18,11 @@ pub fn main() -> Option<ExitCode> {
     match args.next()?.to_str()? {
         FOREGROUND => Some(super::terminal::take()),
         LAUNCHER => launch(args),
-        WATCHDOG => super::watchdog::main(args).or(Some(ExitCode::FAILURE)),
+        WATCHDOG => {
+            // The wrapper reports the failure.
+            let _ = super::watchdog::helper::main();
+            Some(ExitCode::FAILURE)
+        }
         _ => None,
     }
 }
@@ -40,6 +44,7 @@ pub(super) fn helper(role: &str) -> io::Result<Command> {
 pub(super) fn launcher(command: &[OsString]) -> io::Result<Command> {
     let mut launcher = tied_to_this_thread()?;
     launcher.args(command).process_group(0);
+    take_over_from_parent(&mut launcher);
     Ok(launcher)
 }
 
@@ -51,22 +56,17 @@ pub fn tied_to_this_thread() -> io::Result<Command> {
 }
 
 fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
-    let (wrapper, program) = (parse_pid(args.next()?.to_str()?), args.next()?);
+    let (parent, program) = (parse_pid(args.next()?.to_str()?), args.next()?);
 
-    // Die with the wrapper, because killing processes by their executable's path kills the watchdog too.
+    // Die with the parent, because killing processes by their executable's path kills both wrapper and watchdog.
     #[cfg(target_os = "linux")]
     let _ = rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL));
-    if getppid() != wrapper {
+    if getppid() != parent {
         return Some(ExitCode::FAILURE);
     }
 
     let mut command = Command::new(&program);
-    // systemd addresses its sockets and its watchdog to one process id, which is the wrapper's.
-    for variable in ["LISTEN_PID", "WATCHDOG_PID"] {
-        if env::var(variable).is_ok_and(|pid| parse_pid(&pid) == wrapper) {
-            command.env(variable, std::process::id().to_string());
-        }
-    }
+    take_over_from_parent(&mut command);
     // systemd 259 also names the wrapper by an inode number, which its library checks only if it is given.
     command.env_remove("LISTEN_PIDFDID");
 
@@ -75,6 +75,16 @@ fn launch(mut args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
     // The exit codes that shells use.
     let is_missing = error.kind() == io::ErrorKind::NotFound;
     Some(ExitCode::from(if is_missing { 127 } else { 126 }))
+}
+
+/// systemd addresses its sockets and its own watchdog to one process id, which is the wrapper's. Each helper on the way
+/// to the command puts its own id in the place of its parent's.
+fn take_over_from_parent(next: &mut Command) {
+    for variable in ["LISTEN_PID", "WATCHDOG_PID"] {
+        if env::var(variable).is_ok_and(|pid| parse_pid(&pid) == getppid()) {
+            next.env(variable, std::process::id().to_string());
+        }
+    }
 }
 
 pub(super) fn parse_pid(text: &str) -> Option<Pid> {

@@ -51,7 +51,7 @@ pub struct Holder {
 
 impl Holder {
     /// Takes a lease on the grant in `decision`. The caller must check again before it starts its work, and must end
-    /// that work within `term` if decisions stop arriving.
+    /// that work within `term` if decisions stop arriving. Without a term, the lease never expires.
     ///
     /// This fails only on a replica that is not known to run models, because the group could then confirm a stop
     /// without waiting for that replica. Any other failure is a warning, so that enforcement works on a full disk.
@@ -59,7 +59,7 @@ impl Holder {
         authority: &Arc<Authority>,
         point: Point,
         kind: GrantKind,
-        term: Duration,
+        term: Option<Duration>,
         context: &Context,
         decision: &CheckResult,
     ) -> Result<Self, CliError> {
@@ -76,7 +76,7 @@ impl Holder {
             is_recorded: true,
             last_seen: None,
             renewed_with: None,
-            term_ms: u64::try_from(term.as_millis()).ok(),
+            term_ms: term.and_then(|term| u64::try_from(term.as_millis()).ok()),
             end: None,
         };
 
@@ -315,7 +315,7 @@ pub fn end(authority: &Authority, lease: Lease, cause: &str, is_denied: bool) {
     send_last(authority, lease.ended(authority.now(), cause, is_denied));
 }
 
-/// Keeps a lease from expiring, because its work has survived the wrapper's attempts to end it.
+/// Keeps a lease from expiring, because its work may have survived the wrapper's attempts to end it.
 pub fn withdraw_term(authority: &Authority, mut lease: Lease) {
     lease.term_ms = None;
     send_last(authority, lease);

@@ -23,7 +23,6 @@ mod widening;
 
 use std::ffi::OsString;
 use std::io;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::mpsc::channel;
 use std::thread;
@@ -32,10 +31,11 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::authority::{Authority, TokenArgs};
+use super::clients::client_of;
 use super::lease::TICK;
 use super::process::{Launch, Supervised, not_started};
 use super::signals::{Interrupts, Signals};
-use super::watchdog::Limits;
+use super::warnings::warn;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -95,10 +95,11 @@ pub fn run(args: &McpArgs, session: &CliSession) -> Result<ExitReason, CliError>
         let signals = Signals::listen().map_err(not_started)?;
         drop(starting);
 
+        let term = args.tolerance.saturating_add(CANCEL_TIMEOUT + GRACE);
         let for_agent = AgentAuthority {
             authority: Arc::clone(authority),
             agent: args.agent.subject(GrantKind::Agent),
-            term: args.tolerance.saturating_add(CANCEL_TIMEOUT + GRACE),
+            term: client_of(&args.command).is_none().then_some(term),
         };
         let guard = Guard::new(for_agent, context, mappings, args.tolerance, io::stdout());
         relay(args, authority, &Arc::new(guard), &signals)
@@ -111,21 +112,19 @@ fn relay(
     guard: &Arc<Guard>,
     signals: &Signals,
 ) -> Result<ExitReason, CliError> {
+    let (input, to_server) = io::pipe().map_err(not_started)?;
+    let (from_server, output) = io::pipe().map_err(not_started)?;
     let launch = Launch {
         command: &args.command,
-        streams: Stdio::piped,
+        pipes: Some((input, output)),
         // With the token, the server could write records about itself.
         hides_token: true,
         hides_database_password: authority.uses_database(),
         forbids_bytecode: false,
-        limits: Some(Limits {
-            silence: args.tolerance.saturating_add(TICK),
-            grace: GRACE,
-        }),
+        silence: args.tolerance.saturating_add(TICK),
+        grace: GRACE,
     };
-    let mut process = Supervised::start(&launch, signals).map_err(not_started)?;
-    let no_pipes = || CliError::new(ExitReason::Failure, "run.start", "the server has no pipes");
-    let (to_server, from_server) = process.take_pipes().ok_or_else(no_pipes)?;
+    let mut process = Supervised::start(launch, signals).map_err(not_started)?;
     *guard.server.lock() = Some(Box::new(to_server));
 
     let (page_sender, pages) = channel();
@@ -167,9 +166,26 @@ fn relay(
     };
 
     authority.flush();
+    // A client that exits by itself has seen its server end. One that is signaled may leave it running.
+    let has_exited = process.poll().is_some_and(|code| code < 128)
+        && !process.is_terminated()
+        && !process.was_abandoned();
     process
         .stop(GRACE)
         .inspect_err(|_| guard.withdraw_terms())?;
+    if let Some((client, words)) = client_of(&args.command)
+        && !has_exited
+        && !guard.calls.lock().live().is_empty()
+    {
+        guard.withdraw_terms();
+        warn(
+            &format!(
+                "`{words}` was ended during a call, which may go on in {}",
+                client.place
+            ),
+            "no stop is confirmed until you end the server there, and clear its lease with `althing leases --clear`",
+        );
+    }
     match &ending {
         Ok(code) => guard.end_leases(&format!("exit code {code}"), false),
         Err(InterruptionCause::Denied(decision)) => guard.end_leases(decision.cause(), true),

@@ -2,6 +2,8 @@
 
 pub mod authority;
 pub mod check_result;
+mod clients;
+mod descendants;
 pub mod helpers;
 mod lease;
 pub mod mcp;

@@ -1,29 +1,26 @@
 //! A command in its own process group, with the duties of an init process and of a shell's job control.
 
 use std::ffi::OsString;
-use std::fs;
-use std::io;
-use std::process::{Child, ChildStdin, ChildStdout, Stdio};
+use std::io::{self, PipeReader, PipeWriter};
+use std::os::fd::AsFd as _;
 use std::time::{Duration, Instant};
 
 use rustix::process::{
-    Pid, Signal, WaitId, WaitIdOptions, WaitOptions, getpid, kill_process, kill_process_group,
-    test_kill_process_group, wait, waitid,
+    Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, test_kill_process_group,
+    wait,
 };
 use rustix::termios::Termios;
 
-use super::helpers::{launcher, parse_pid};
+use super::clients::works_elsewhere;
+use super::descendants::{Descendants, KILL_TIMEOUT, TICK, adopt_orphans, children};
 use super::signals::{FOR_GROUP, Signals};
-use super::terminal::{self, group_of};
-use super::watchdog::{Limits, Watchdog};
+use super::terminal;
+use super::watchdog::{Order, Report, Watchdog};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 
-/// How often to look for processes whose exit sends no signal.
-const TICK: Duration = Duration::from_millis(20);
-
-/// How long to wait after SIGKILL. A process that is stuck in a driver may never exit.
-const KILL_TIMEOUT: Duration = Duration::from_secs(30);
+/// The exit code after SIGKILL.
+const KILLED: u8 = 137;
 
 /// The time that a command's other processes get to end by themselves, or to finish detaching.
 const SETTLING: Duration = Duration::from_millis(300);
@@ -31,16 +28,18 @@ const SETTLING: Duration = Duration::from_millis(300);
 /// What to run, and how.
 pub struct Launch<'a> {
     pub command: &'a [OsString],
-    /// Creates the command's standard input and output.
-    pub streams: fn() -> Stdio,
+    /// The command's standard input and output, unless it shares the wrapper's.
+    pub pipes: Option<(PipeReader, PipeWriter)>,
     /// True if the command must not see `ALTHING_TOKEN`.
     pub hides_token: bool,
     /// True if `PGPASSWORD` is the ledger's, with which the command could write to that database.
     pub hides_database_password: bool,
     /// True if Python must not write `__pycache__`, which would change the digest of the model's folder.
     pub forbids_bytecode: bool,
-    /// The watchdog's limits. If they are set, [`Supervised::poll`] must be called regularly.
-    pub limits: Option<Limits>,
+    /// The longest time between two calls of [`Supervised::poll`]. After that, the watchdog ends the command.
+    pub silence: Duration,
+    /// The watchdog's time between SIGTERM and SIGKILL.
+    pub grace: Duration,
 }
 
 /// What still runs after the command has ended.
@@ -50,15 +49,15 @@ pub enum Leftovers {
     Detached,
 }
 
-/// A running command. Dropping it without [`stop`](Self::stop) kills its group.
+/// A running command. If it is dropped without [`stop`](Self::stop), the watchdog ends it.
 pub struct Supervised<'a> {
-    child: Child,
     leader: Pid,
+    descendants: Descendants,
     watchdog: Watchdog,
-    /// Children from before the start, such as a sidecar of an entry-point script.
-    unrelated: Vec<Pid>,
     signals: &'a Signals,
+    works_elsewhere: bool,
     is_terminated: bool,
+    was_abandoned: bool,
     exit_code: Option<u8>,
     /// From before the command first had the terminal.
     terminal_settings: Option<Termios>,
@@ -70,39 +69,44 @@ pub fn not_started(error: io::Error) -> CliError {
 }
 
 impl<'a> Supervised<'a> {
-    pub fn start(launch: &Launch<'_>, signals: &'a Signals) -> io::Result<Self> {
-        // Descendants that leave the group come back to us as orphans.
-        #[cfg(target_os = "linux")]
-        let _ = rustix::process::set_child_subreaper(Some(getpid()));
-        let watchdog = Watchdog::start(launch.limits)?;
+    pub fn start(launch: Launch<'_>, signals: &'a Signals) -> io::Result<Self> {
+        // If the watchdog is killed, what is left of the command comes back to this process.
+        adopt_orphans();
         let unrelated = children();
 
-        let mut launcher = launcher(&signals.keeping_nohup(launch.command))?;
+        let mut program = Watchdog::program()?;
         if launch.hides_token {
-            launcher.env_remove("ALTHING_TOKEN");
+            program.env_remove("ALTHING_TOKEN");
         }
         if launch.hides_database_password {
-            launcher.env_remove("PGPASSWORD");
+            program.env_remove("PGPASSWORD");
         }
         if launch.forbids_bytecode {
-            launcher.env("PYTHONDONTWRITEBYTECODE", "1");
+            program.env("PYTHONDONTWRITEBYTECODE", "1");
         }
-        launcher
-            .stdin((launch.streams)())
-            .stdout((launch.streams)());
+        let order = Order {
+            command: signals.keeping_nohup(launch.command),
+            silence: launch.silence,
+            grace: launch.grace,
+        };
+        let (input, output, errors) = (io::stdin(), io::stdout(), io::stderr());
+        let streams = match &launch.pipes {
+            Some((input, output)) => [input.as_fd(), output.as_fd(), errors.as_fd()],
+            None => [input.as_fd(), output.as_fd(), errors.as_fd()],
+        };
 
-        let child = launcher.spawn()?;
-        watchdog.guard(child.id())?;
+        let (watchdog, leader) = Watchdog::start(program, &order, streams)?;
         // Handle SIGHUP only after the spawn, so that the command inherits the effect of `nohup`.
         signals.add(Signal::HUP)?;
 
         Ok(Self {
-            leader: Pid::from_child(&child),
-            child,
+            leader,
+            descendants: Descendants::new(leader, unrelated, Some(watchdog.id)),
             watchdog,
-            unrelated,
             signals,
+            works_elsewhere: works_elsewhere(launch.command),
             is_terminated: false,
+            was_abandoned: false,
             exit_code: None,
             terminal_settings: None,
         })
@@ -110,12 +114,12 @@ impl<'a> Supervised<'a> {
 
     /// The command's process id.
     pub fn id(&self) -> u32 {
-        self.child.id()
+        self.leader.as_raw_nonzero().get().unsigned_abs()
     }
 
-    /// Returns true once after the watchdog has given up on this process and signaled the command.
-    pub fn was_abandoned(&self) -> bool {
-        self.watchdog.has_fired()
+    /// Returns whether the watchdog has given up on this process and signaled the command.
+    pub const fn was_abandoned(&self) -> bool {
+        self.was_abandoned
     }
 
     /// Returns whether a SIGTERM has been passed on.
@@ -123,14 +127,10 @@ impl<'a> Supervised<'a> {
         self.is_terminated
     }
 
-    /// The command's standard input and output, if they are pipes.
-    pub fn take_pipes(&mut self) -> Option<(ChildStdin, ChildStdout)> {
-        self.child.stdin.take().zip(self.child.stdout.take())
-    }
-
     /// Forwards signals and reaps children. Returns the command's exit code once it has one.
     pub fn poll(&mut self) -> Option<u8> {
         self.watchdog.feed();
+        let suspended_by = self.reap();
         for signal in self.signals.take() {
             self.is_terminated |= signal == Signal::TERM;
             if signal == Signal::TSTP {
@@ -141,7 +141,7 @@ impl<'a> Supervised<'a> {
                 let _ = kill_process(self.leader, signal);
             }
         }
-        match self.reap() {
+        match suspended_by {
             Some(Signal::TTIN | Signal::TTOU) if self.lend_terminal() => {
                 self.signal_group(Signal::CONT);
             }
@@ -165,25 +165,34 @@ impl<'a> Supervised<'a> {
     /// Returns the signal that suspended the command, if one did.
     fn reap(&mut self) -> Option<Signal> {
         let mut suspended_by = None;
-        while let Ok(Some((pid, status))) = wait(WaitOptions::NOHANG | WaitOptions::UNTRACED) {
-            if pid == self.leader {
-                let killed = status.terminating_signal().map(|signal| 128 + signal);
-                let code = status.exit_status().or(killed);
-                self.exit_code = code.and_then(|code| u8::try_from(code).ok());
-                suspended_by = status.stopping_signal().and_then(Signal::from_named_raw);
+        while let Some(report) = self.watchdog.next_report() {
+            match report {
+                Report::Suspended(signal) => suspended_by = Signal::from_named_raw(signal),
+                Report::Exited(code) => (self.exit_code, suspended_by) = (Some(code), None),
+                Report::Fired => self.was_abandoned = true,
+                Report::Started(_) => {}
             }
         }
+        if self.watchdog.has_ended() {
+            // Somebody has killed the watchdog, and the command must not run unwatched.
+            self.exit_code.get_or_insert(KILLED);
+        }
+        while let Ok(Some(_)) = wait(WaitOptions::NOHANG) {}
         suspended_by
     }
 
     /// Suspends the command together with the wrapper, so that it never runs unwatched.
     fn suspend(&self) {
-        self.signal_group(Signal::STOP);
+        // A process may start a new session just before it is suspended.
+        let mut suspended = Vec::new();
+        while self.descendants.signal(&[Signal::STOP], &mut suspended) {}
         terminal::take_from(self.leader);
-        self.watchdog.suspend();
+        if !self.works_elsewhere {
+            self.watchdog.suspend();
+        }
         let _ = kill_process(getpid(), Signal::STOP);
         self.watchdog.feed();
-        self.signal_group(Signal::CONT);
+        self.descendants.signal(&[Signal::CONT], &mut Vec::new());
     }
 
     fn signal_group(&self, signal: Signal) {
@@ -199,26 +208,17 @@ impl<'a> Supervised<'a> {
         if self.is_gone() {
             return None;
         }
-        let mut groups = self.adopted().into_iter().filter_map(group_of);
-        let is_detached = groups.any(|group| group != self.leader);
-        Some(if is_detached {
-            Leftovers::Detached
-        } else {
+        Some(if self.descendants.other_groups().is_empty() {
             Leftovers::InGroup
+        } else {
+            Leftovers::Detached
         })
-    }
-
-    fn adopted(&self) -> Vec<Pid> {
-        let mut adopted = children();
-        adopted.retain(|pid| !self.unrelated.contains(pid));
-        adopted
     }
 
     fn is_gone(&mut self) -> bool {
         self.watchdog.feed();
         self.reap();
-        test_kill_process_group(self.leader) == Err(rustix::io::Errno::SRCH)
-            && self.adopted().is_empty()
+        self.watchdog.has_ended() && self.descendants.have_ended()
     }
 
     /// Ends whatever is left of the command: SIGTERM, then SIGKILL after `grace`.
@@ -233,29 +233,22 @@ impl<'a> Supervised<'a> {
         if let Some(settings) = &self.terminal_settings {
             terminal::restore(settings);
         }
-        self.watchdog.dismiss();
         is_gone.then_some(()).ok_or_else(|| {
-            let message = format!(
-                "process group {} is still there after SIGKILL",
-                self.child.id()
-            );
+            let message = format!("process group {} is still there after SIGKILL", self.id());
             CliError::new(ExitReason::Failure, "run.not-stopped", message)
                 .hint("it may belong to another user or be stuck in a driver; stop it by hand")
         })
     }
 
     fn signal_and_wait(&mut self, signal: Signal, timeout: Duration) -> bool {
-        let (started, mut signaled) = (Instant::now(), vec![self.leader]);
-        signaled.extend(group_of(getpid()));
-        self.signal_group(signal);
-        self.signal_group(Signal::CONT);
+        // A suspended watchdog could not collect the processes that end.
+        if !self.watchdog.has_ended() {
+            let _ = kill_process(self.watchdog.id, Signal::CONT);
+        }
+        let (started, mut signaled) = (Instant::now(), Vec::new());
         loop {
-            for group in self.adopted().into_iter().filter_map(group_of) {
-                if !signaled.contains(&group) && !group.is_init() {
-                    let _ = kill_process_group(group, signal);
-                    signaled.push(group);
-                }
-            }
+            self.descendants
+                .signal(&[signal, Signal::CONT], &mut signaled);
             if self.is_gone() {
                 return true;
             }
@@ -265,14 +258,4 @@ impl<'a> Supervised<'a> {
             self.signals.wait(TICK);
         }
     }
-}
-
-/// The main thread's children, which include adopted orphans. Only Linux lists them.
-fn children() -> Vec<Pid> {
-    let listed = fs::read_to_string("/proc/thread-self/children").unwrap_or_default();
-    let peek = WaitIdOptions::EXITED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-    let pids = listed.split_whitespace().filter_map(parse_pid);
-    // /proc may belong to another PID namespace.
-    pids.filter(|pid| waitid(WaitId::Pid(*pid), peek).is_ok())
-        .collect()
 }

@@ -7,7 +7,6 @@ mod waiting;
 mod written_files;
 
 use std::ffi::OsString;
-use std::process::Stdio;
 use std::sync::Arc;
 use std::sync::mpsc::{Receiver, channel};
 use std::thread;
@@ -16,13 +15,13 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::authority::{Authority, CheckResult, TokenArgs};
+use super::clients::client_of;
 use super::lease::{self, HUNG, Holder};
 use super::process::{Launch, Leftovers, Supervised, not_started};
 use super::server::server_url;
 use super::signals::{Interrupts, Signals, Waker};
 use super::warnings::warn;
-use super::watchdog::Limits;
-use crate::artifact::FilesDenial;
+use crate::artifact::{FilesDenial, one_shard};
 use crate::commands::check::context_and_files;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -134,6 +133,18 @@ enum Attempt {
 
 /// Runs `althing run`.
 pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError> {
+    if let Some((client, words)) = client_of(&args.command) {
+        let place = client.place;
+        let message =
+            format!("`{words}` hands the work to {place}, where a stop would not reach it");
+        return Err(CliError::usage("run.client", message).hint(client.advice));
+    }
+    // An existing grant may name the shard, and its folder has another digest, so a refusal would be an outage.
+    if let Some(shard) = args.artifact.as_deref().and_then(one_shard) {
+        let advice = "have the whole folder approved, and give --artifact that";
+        warn(&format!("{shard}, so the others are not checked"), advice);
+    }
+
     let interrupts = Interrupts::listen().map_err(not_started)?;
     let starting = interrupts.allow();
     let folder = args.artifact.as_deref().and_then(ModelFolder::find);
@@ -360,7 +371,7 @@ impl Wrapper<'_> {
             self.authority,
             Point::Run,
             kind,
-            term,
+            Some(term),
             &self.context,
             decision,
         );
@@ -371,14 +382,12 @@ impl Wrapper<'_> {
         let lease = holder.lease().clone();
         let launch = Launch {
             command: &args.command,
-            streams: Stdio::inherit,
+            pipes: None,
             hides_token: args.token.token_file.is_some(),
             hides_database_password: self.authority.uses_database(),
             forbids_bytecode: self.artifact.as_ref().is_some_and(has_python_code),
-            limits: Some(Limits {
-                silence: args.tolerance.saturating_add(args.beat()),
-                grace: args.grace,
-            }),
+            silence: args.tolerance.saturating_add(args.beat()),
+            grace: args.grace,
         };
 
         // A stop that was confirmed before the lease existed did not wait for it, so check again before starting.
@@ -400,7 +409,7 @@ impl Wrapper<'_> {
             }
         };
 
-        let mut process = Supervised::start(&launch, self.signals).map_err(|error| {
+        let mut process = Supervised::start(launch, self.signals).map_err(|error| {
             lease::end(self.authority, lease.clone(), "not started", false);
             not_started(error)
         })?;

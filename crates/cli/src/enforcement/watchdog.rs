@@ -1,18 +1,27 @@
-//! A process that ends the command if its wrapper is killed, paused or hung.
+//! The wrapper's side of its watchdog, a process that ends the command if the wrapper is killed, paused or hung.
 //!
-//! The wrapper sends the command's process group id on one line, followed by single bytes as heartbeats.
+//! The watchdog is the command's parent. Only an ancestor inherits the workers whose own parent has ended, so no other
+//! process could still find them once the wrapper is gone.
+//!
+//! The wrapper sends the command's standard streams, an [`Order`], and then single bytes as heartbeats. The watchdog
+//! sends a [`Report`] on each line, and exits once nothing is left of the command.
+
+pub(super) mod helper;
 
 use std::ffi::OsString;
-use std::io::{self, BufRead as _, BufReader, ErrorKind, Read as _, Write as _};
-use std::os::fd::{AsFd as _, OwnedFd};
+use std::io::{self, BufRead as _, BufReader, ErrorKind, IoSlice, Write as _};
+use std::mem::MaybeUninit;
+use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt as _;
-use std::process::{Child, ExitCode, Stdio};
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg};
+use rustix::process::Pid;
+use serde::{Deserialize, Serialize};
 
-use super::helpers::{WATCHDOG, helper, parse_pid};
+use super::helpers::{self, WATCHDOG};
 
 /// The process's name. It does not contain "althing", so that it survives `pkill althing` and ends the command.
 const NAME: &str = "lease-watchdog";
@@ -20,125 +29,109 @@ const NAME: &str = "lease-watchdog";
 const ALIVE: u8 = b'.';
 const SUSPENDED: u8 = b'z';
 
-/// Extra time for a late heartbeat. If the whole container was frozen, both processes wake up late, and the wrapper
-/// needs a moment to send one.
-const SECOND_CHANCE: Duration = Duration::from_secs(1);
+/// The room that three file descriptors take in a message.
+const STREAMS_SPACE: usize = rustix::cmsg_space!(ScmRights(3));
 
-/// How long a wrapper may be silent, and the time between SIGTERM and SIGKILL after that.
-#[derive(Clone, Copy)]
-pub struct Limits {
+/// What to run. It is not among the watchdog's arguments, where `pkill -f` with the command's name would find it.
+#[derive(Serialize, Deserialize)]
+pub struct Order {
+    pub command: Vec<OsString>,
+    /// How long the wrapper may be silent.
     pub silence: Duration,
+    /// The time between SIGTERM and SIGKILL after that.
     pub grace: Duration,
 }
 
+#[derive(Serialize, Deserialize)]
+pub enum Report {
+    /// The command has this process id, which is also that of its group.
+    Started(i32),
+    /// The signal with this number has suspended the command.
+    Suspended(i32),
+    Exited(u8),
+    /// The wrapper was silent for too long, so the watchdog has signaled the command.
+    Fired,
+}
+
 pub struct Watchdog {
-    process: Child,
-    link: UnixStream,
+    pub id: Pid,
+    link: BufReader<UnixStream>,
+    has_ended: bool,
 }
 
 impl Watchdog {
-    /// Starts the watchdog process. Without limits, it acts only if the wrapper dies.
-    pub fn start(limits: Option<Limits>) -> io::Result<Self> {
+    /// The watchdog's own command. The wrapped command inherits its environment.
+    pub fn program() -> io::Result<Command> {
+        let mut program = helpers::helper(WATCHDOG)?;
+        program.arg0(NAME).process_group(0);
+        Ok(program)
+    }
+
+    /// Starts the watchdog, which starts the command. Also returns the command's process id.
+    pub fn start(
+        mut program: Command,
+        order: &Order,
+        streams: [BorrowedFd<'_>; 3],
+    ) -> io::Result<(Self, Pid)> {
         let (link, theirs) = UnixStream::pair()?;
-        link.set_nonblocking(true)?;
-        let limits = limits
-            .iter()
-            .flat_map(|limits| [limits.silence, limits.grace]);
-        let process = helper(WATCHDOG)?
-            .arg0(NAME)
-            .args(limits.map(|limit| limit.as_millis().min(u32::MAX.into()).to_string()))
-            .process_group(0)
+        let process = program
             .stdin(OwnedFd::from(theirs))
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()?;
-        Ok(Self { process, link })
-    }
+        // It holds the other end of the link, which has to close when the watchdog ends.
+        drop(program);
 
-    pub fn guard(&self, group: u32) -> io::Result<()> {
-        (&self.link).write_all(format!("{group}\n").as_bytes())
+        let mut space = [MaybeUninit::uninit(); STREAMS_SPACE];
+        let mut attached = SendAncillaryBuffer::new(&mut space);
+        attached.push(SendAncillaryMessage::ScmRights(&streams));
+        let message = [IoSlice::new(&[ALIVE])];
+        sendmsg(&link, &message, &mut attached, SendFlags::empty())?;
+        send(&link, order)?;
+
+        let mut watchdog = Self {
+            id: Pid::from_child(&process),
+            link: BufReader::new(link),
+            has_ended: false,
+        };
+        let leader = match watchdog.next_report() {
+            Some(Report::Started(leader)) => Pid::from_raw(leader),
+            _ => None,
+        };
+        let leader = leader.ok_or_else(|| io::Error::other("its watchdog has failed"))?;
+        watchdog.link.get_ref().set_nonblocking(true)?;
+        Ok((watchdog, leader))
     }
 
     pub fn feed(&self) {
-        let _ = (&self.link).write(&[ALIVE]);
+        let _ = self.link.get_ref().write(&[ALIVE]);
     }
 
     /// The command is suspended together with the wrapper, so silence is fine until the next [`feed`](Self::feed).
     pub fn suspend(&self) {
-        let _ = (&self.link).write(&[SUSPENDED]);
+        let _ = self.link.get_ref().write(&[SUSPENDED]);
     }
 
-    /// Returns true once after the watchdog has signaled the command.
-    pub fn has_fired(&self) -> bool {
-        matches!((&self.link).read(&mut [0]), Ok(1))
-    }
-
-    /// Ends the watchdog. The group's id may be reused once the command is gone, so the watchdog must not signal it.
-    pub fn dismiss(&mut self) {
-        if matches!(self.process.try_wait(), Ok(None)) {
-            let _ = self.process.kill();
-            let _ = self.process.wait();
+    /// The next report that has arrived. Each is followed by a SIGCHLD.
+    pub fn next_report(&mut self) -> Option<Report> {
+        let mut line = String::new();
+        match self.link.read_line(&mut line) {
+            Ok(1..) => return serde_json::from_str(&line).ok(),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {}
+            Ok(0) | Err(_) => self.has_ended = true,
         }
+        None
+    }
+
+    /// Returns whether the watchdog has ended, and all its reports have been read.
+    pub const fn has_ended(&self) -> bool {
+        self.has_ended
     }
 }
 
-enum Heard {
-    Byte(u8),
-    Nothing,
-    End,
-}
-
-fn listen(link: &mut BufReader<UnixStream>, timeout: Option<Duration>) -> Heard {
-    let timeout = timeout.map(|timeout| timeout.max(Duration::from_millis(1)));
-    let _ = link.get_ref().set_read_timeout(timeout);
-    let mut byte = [0];
-    match link.read_exact(&mut byte).map_err(|error| error.kind()) {
-        Ok(()) => Heard::Byte(byte[0]),
-        Err(ErrorKind::WouldBlock | ErrorKind::TimedOut) => Heard::Nothing,
-        Err(_) => Heard::End,
-    }
-}
-
-/// The helper process.
-pub fn main(args: impl Iterator<Item = OsString>) -> Option<ExitCode> {
-    // Linux names a process after its executable. Without /proc the rename fails, which matters only for a kill by
-    // name.
-    #[cfg(target_os = "linux")]
-    let _ = std::fs::write("/proc/self/comm", NAME);
-
-    let mut limits = args.filter_map(|arg| arg.to_str()?.parse().ok().map(Duration::from_millis));
-    let (silence, grace) = (limits.next(), limits.next());
-    let input = io::stdin().as_fd().try_clone_to_owned().ok()?;
-    let (mut link, mut line) = (BufReader::new(UnixStream::from(input)), String::new());
-    let _ = link.read_line(&mut line);
-    // To kill(2), group 1 means every process.
-    if let Some(group) = parse_pid(line.trim()).filter(|group| !group.is_init()) {
-        watch(&mut link, group, silence, grace);
-        let _ = kill_process_group(group, Signal::KILL);
-    }
-    Some(ExitCode::SUCCESS)
-}
-
-/// Returns when the group has to be killed.
-fn watch(
-    link: &mut BufReader<UnixStream>,
-    group: Pid,
-    silence: Option<Duration>,
-    grace: Option<Duration>,
-) {
-    let (mut timeout, mut is_overdue) = (silence, false);
-    loop {
-        (timeout, is_overdue) = match listen(link, timeout) {
-            Heard::Byte(SUSPENDED) => (None, false),
-            Heard::Byte(_) => (silence, false),
-            Heard::Nothing if is_overdue => break,
-            Heard::Nothing => (Some(SECOND_CHANCE), true),
-            Heard::End => return,
-        };
-    }
-
-    let _ = link.get_ref().write(b"!");
-    let _ = kill_process_group(group, Signal::TERM);
-    // A wrapper that wakes up finishes the stop itself.
-    while let Heard::Byte(_) = listen(link, grace.map(|grace| grace.max(SECOND_CHANCE))) {}
+/// Sends a line in one write, so that a reader that does not block never sees a part of a report.
+fn send(mut link: &UnixStream, message: &impl Serialize) -> io::Result<()> {
+    let mut line = serde_json::to_vec(message)?;
+    line.push(b'\n');
+    link.write_all(&line)
 }

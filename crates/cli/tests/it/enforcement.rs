@@ -1,6 +1,9 @@
 //! `althing run` and `althing mcp` around real processes, on the machine's clock.
 
 mod access;
+mod clients;
+#[cfg(target_os = "linux")]
+mod descendants;
 mod leases;
 mod mcp;
 mod model_files;
@@ -50,6 +53,16 @@ impl Group {
             self.run(&format!("vote {id} approve")).exits(0);
         }
         id
+    }
+
+    /// Writes an executable shell script.
+    fn script(&self, name: &str, body: &str) {
+        // Another thread's child could inherit the file while it is open for writing, and nobody could then run it.
+        let script = format!("#!/bin/sh\n{body}\n");
+        let write = "printf %s \"$1\" > \"$0\" && chmod +x \"$0\"";
+        let mut shell = Command::new("sh");
+        shell.args(["-c", write]).arg(self.0.path(name)).arg(script);
+        assert!(shell.status().unwrap().success());
     }
 
     fn start(&self, line: &str) -> Running {
@@ -252,6 +265,7 @@ fn signals_pass_through_and_nothing_outlives_the_wrapper() {
     model.signal(Signal::TERM);
     assert_eq!(model.line(), "term");
     model.signal(Signal::KILL);
+    assert_eq!(model.line(), "term");
     assert_eq!(model.exit_code(), None);
     group.decide("revoke-model triage");
     assert_eq!(group.stop_report()["stopped_at"], Value::Null);
@@ -280,23 +294,53 @@ fn a_worker_that_left_the_process_group_is_stopped_too() {
     assert_eq!(model.exit_code(), Some(3));
 }
 
-#[test]
-fn a_restart_loop_is_recorded_once_a_minute() {
-    let place = Place::founded();
-    for minute in [0, 0, 0, 1] {
+/// Has a start refused at each time, and returns the time and count of each event in the records afterwards.
+fn refused_starts(place: &Place, times: &[&str]) -> Vec<(String, u64)> {
+    for time in times {
         place
-            .run(&format!("run x --now 2020-05-05T00:0{minute}:00Z -- true"))
+            .run(&format!("run x --now 2020-{time}Z -- true"))
             .exits(3);
     }
     let records = place.json_lines("records find");
-    let events = records
-        .iter()
-        .map(|record| serde_json::from_str::<Value>(record["output"].as_str().unwrap()).unwrap());
-    assert_eq!(
-        events
-            .map(|event| event["count"].clone())
-            .collect::<Vec<_>>(),
-        [1, 3]
+    let events = records.iter().map(|record| {
+        let event: Value = serde_json::from_str(record["output"].as_str().unwrap()).unwrap();
+        let at = &event["at"].as_str().unwrap()["2020-".len()..][..times[0].len()];
+        (at.to_owned(), event["count"].as_u64().unwrap())
+    });
+    events.collect()
+}
+
+#[test]
+fn a_few_refused_starts_are_each_recorded_at_once() {
+    let times = ["05-05T00:00:00"; 8];
+    let recorded = refused_starts(&Place::founded(), &times);
+    assert_eq!(recorded, times.map(|time| (time.to_owned(), 1)));
+}
+
+#[test]
+fn a_restart_loop_is_recorded_once_a_minute_and_its_end_keeps_its_date() {
+    let place = Place::founded();
+    let mut times = vec!["05-05T00:00:00"; 21];
+    times.extend(["05-05T00:00:30", "05-05T00:01:00"]);
+    times.extend(["05-05T00:01:10", "05-05T00:01:20", "06-26T00:00:00"]);
+    let sums = [
+        ("05-05T00:01:00", 3),
+        ("05-05T00:01:20", 2),
+        ("06-26T00:00:00", 1),
+    ];
+    let sums = sums.map(|(time, count)| (time.to_owned(), count));
+    assert_eq!(refused_starts(&place, &times)[20..], sums);
+
+    // Without a further refusal, the next status records the rest.
+    let before = refused_starts(&place, &["06-26T00:00:01"; 21]).len();
+    place.ok("status --now 2020-06-27T00:00:00Z");
+    let recorded = place.json_lines("records find");
+    assert_eq!(recorded.len(), before + 1);
+    assert!(
+        recorded[before]["output"]
+            .as_str()
+            .unwrap()
+            .contains(r#""count":2"#)
     );
 }
 

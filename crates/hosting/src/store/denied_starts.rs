@@ -12,10 +12,14 @@ use uuid::Uuid;
 use crate::protocol::leases::WaitingWrapper;
 use althing::internal::files;
 use althing::internal::side_files::DENIED_STARTS;
+use althing::records::{EventKind, RecordEvent};
 use althing::{Subject, Timestamp};
 
 const INTERVAL_MICROS: u64 = 60_000_000;
 const MAX_SUBJECTS: usize = 1_000;
+
+/// This many denied starts in a row are each recorded at once. More are taken for a loop.
+const BEFORE_LOOP: u32 = 20;
 
 /// With [`WaitingWrapper::is_valid`], this keeps the file within the size that every release reads.
 const MAX_WAITING: usize = 500;
@@ -24,8 +28,41 @@ const MAX_WAITING: usize = 500;
 struct Tally {
     recorded_at: u64,
     unrecorded: u64,
+    /// The time and cause of the last unrecorded start. Its context may name a person, so that is not kept here.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    last: Option<(Timestamp, String)>,
+    /// The denied starts since the last quiet minute.
+    #[serde(default)]
+    in_a_row: u32,
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     waiting: BTreeMap<Uuid, WaitingWrapper>,
+}
+
+impl Tally {
+    /// Without a last start, the last record is the best date: it is at most a minute earlier.
+    fn last_at(&self) -> Option<Timestamp> {
+        let last = self.last.as_ref().map(|(at, _)| *at);
+        last.or_else(|| Timestamp::from_micros(self.recorded_at))
+    }
+
+    fn is_quiet(&self, now: Timestamp) -> bool {
+        let since = |at: Timestamp| now.as_micros().abs_diff(at.as_micros());
+        self.last_at().is_none_or(|at| since(at) >= INTERVAL_MICROS)
+    }
+
+    /// Once a loop has ended, takes the starts that it has left unrecorded.
+    fn take_rest(&mut self, subject: &Subject, now: Timestamp) -> Option<RecordEvent> {
+        if self.unrecorded == 0 || !self.is_quiet(now) {
+            return None;
+        }
+        let rest = RecordEvent::new(EventKind::Denied, self.last_at()?)
+            .with_subject(subject.clone())
+            .with_count(std::mem::take(&mut self.unrecorded));
+        Some(match self.last.take() {
+            Some((_, cause)) => rest.with_detail(cause),
+            None => rest,
+        })
+    }
 }
 
 type Tallies = BTreeMap<Subject, Tally>;
@@ -60,15 +97,46 @@ fn update<T>(
     Ok(result)
 }
 
-/// Counts one denied start. At most once a minute for each subject, returns the number to record.
-pub(crate) fn count(dir: &Path, subject: &Subject, now: Timestamp) -> io::Result<Option<u64>> {
+/// Counts one denied start, and returns the events to record. A loop gets one a minute.
+pub(crate) fn count(
+    dir: &Path,
+    subject: &Subject,
+    refusal: RecordEvent,
+) -> io::Result<Vec<RecordEvent>> {
+    let now = refusal.at();
     update(dir, subject, now, |tally, _| {
+        let earlier = if tally.is_quiet(now) {
+            0
+        } else {
+            tally.in_a_row
+        };
+        tally.in_a_row = earlier.saturating_add(1);
+        let mut due = Vec::from_iter(tally.take_rest(subject, now));
+
         tally.unrecorded = tally.unrecorded.saturating_add(1);
-        (now.as_micros().abs_diff(tally.recorded_at) >= INTERVAL_MICROS).then(|| {
-            tally.recorded_at = now.as_micros();
-            std::mem::take(&mut tally.unrecorded)
-        })
+        let has_waited = now.as_micros().abs_diff(tally.recorded_at) >= INTERVAL_MICROS;
+        if tally.in_a_row <= BEFORE_LOOP || has_waited {
+            (tally.recorded_at, tally.last) = (now.as_micros(), None);
+            due.push(refusal.with_count(std::mem::take(&mut tally.unrecorded)));
+        } else {
+            tally.last = Some((now, refusal.detail().unwrap_or_default().to_owned()));
+        }
+        due
     })
+}
+
+/// Takes the starts that loops which have ended have left unrecorded.
+pub(crate) fn take_rests(dir: &Path, now: Timestamp) -> io::Result<Vec<RecordEvent>> {
+    let mut rests = Vec::new();
+    for (subject, mut tally) in load(dir)? {
+        // Usually there is none, so look before taking the lock.
+        if tally.take_rest(&subject, now).is_some() {
+            rests.extend(update(dir, &subject, now, |tally, _| {
+                tally.take_rest(&subject, now)
+            })?);
+        }
+    }
+    Ok(rests)
 }
 
 /// Stores the start, a renewal or the end of a wait. Its times are replaced with this installation's.

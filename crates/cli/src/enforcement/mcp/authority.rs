@@ -43,8 +43,8 @@ pub struct AgentAuthority {
     pub authority: Arc<Authority>,
     pub agent: Subject,
     /// The longest that a call can run without a decision: the time until it is cancelled, plus the time until the
-    /// server is killed.
-    pub term: Duration,
+    /// server is killed. There is no such limit if the server is not among the command's processes.
+    pub term: Option<Duration>,
 }
 
 impl CallAuthority for AgentAuthority {

@@ -204,7 +204,7 @@ impl Guard {
         self.leases.lock().interruption.clone()
     }
 
-    /// Keeps the leases from expiring. Call this if the server has survived SIGKILL.
+    /// Keeps the leases from expiring. Call this if the server may still be working.
     pub fn withdraw_terms(&self) {
         for lease in self.close_leases() {
             self.authority.withdraw_term(lease);

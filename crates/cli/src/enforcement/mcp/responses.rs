@@ -1,8 +1,7 @@
 //! From the server to the client: a result is delivered only if its call is still allowed.
 
 use std::collections::BTreeSet;
-use std::io::{self, BufRead as _, BufReader};
-use std::process::ChildStdout;
+use std::io::{self, BufRead as _, BufReader, PipeReader};
 use std::sync::Arc;
 use std::sync::mpsc::Sender;
 use std::thread;
@@ -41,7 +40,7 @@ impl Responses {
     }
 
     /// Relays the server's output in whole lines, so that a denial is never written in the middle of a response.
-    pub fn relay(mut self, server: ChildStdout) -> io::Result<()> {
+    pub fn relay(mut self, server: PipeReader) -> io::Result<()> {
         let (mut server, mut line) = (BufReader::new(server), Vec::new());
         while server.read_until(b'\n', &mut line)? > 0 {
             self.relay_line(&line)?;

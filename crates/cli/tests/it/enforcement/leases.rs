@@ -61,7 +61,7 @@ impl Group {
         Vec::from_iter(paths.filter(|path| path.extension().is_some_and(|it| it == "open")))
     }
 
-    fn terms_ms(&self) -> Vec<Value> {
+    pub(super) fn terms_ms(&self) -> Vec<Value> {
         let read = |path| serde_json::from_slice::<Value>(&fs::read(path).unwrap()).unwrap();
         Vec::from_iter(
             self.lease_files()

@@ -74,7 +74,7 @@ fn a_kill_by_name_spares_the_watchdog_which_ends_a_start_scripts_model() {
 
     let id = wrapper.child.id();
     let children = fs::read_to_string(format!("/proc/{id}/task/{id}/children")).unwrap();
-    assert_eq!(children.split_whitespace().count(), 2);
+    assert_eq!(children.split_whitespace().count(), 1);
     let is_named = |pid: &str| {
         let read = |file| fs::read_to_string(format!("/proc/{pid}/{file}")).unwrap();
         read("comm").contains("althing") || read("cmdline").contains("althing")

@@ -16,6 +16,7 @@ use crate::store::leases::{self, MAX_LEASES, RENEWAL};
 use crate::time::{difference, shifted};
 use althing::authorization::{Authorizer, Role};
 use althing::internal::side_files::LEASES;
+use althing::records::RecordEvent;
 use althing::{GrantId, Subject, Timestamp};
 
 /// An enforcement point that has not ended.
@@ -70,7 +71,10 @@ impl OpenLease {
 impl std::fmt::Display for OpenLease {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let point = format!("{:?}", self.point).to_lowercase();
-        write!(f, "{} {point} on {}", self.id, self.machine)?;
+        match self.point {
+            Point::Log => write!(f, "{} in an imported log", self.id)?,
+            _ => write!(f, "{} {point} on {}", self.id, self.machine)?,
+        }
         if let Some(grant) = self.grant {
             write!(f, ", grant {}", grant.short())?;
         }
@@ -168,9 +172,14 @@ impl EnforcementPoints<'_> {
         &self,
         is_meant: impl Fn(Uuid) -> bool,
     ) -> Result<Vec<OpenLease>, NodeError> {
-        let stored =
-            leases::load(self.node.directory.dir(), self.node.directory.ledger.now())?.into_iter();
-        let open = stored.filter(|stored| stored.lease.end.is_none() && is_meant(stored.lease.id));
+        let stored = leases::load(self.node.directory.dir(), self.node.directory.ledger.now())?;
+        let mut logged = self.logged_points(&stored)?;
+        // Only the list has this kind, because earlier releases could not read it in a cleared lease.
+        for stored in &mut logged {
+            stored.lease.point = Point::Log;
+        }
+        let all = stored.into_iter().chain(logged);
+        let open = all.filter(|stored| stored.lease.end.is_none() && is_meant(stored.lease.id));
         let mut open: Vec<_> = open.map(OpenLease::of).collect();
         open.sort_by_cached_key(|lease| (!lease.lost, lease.subject.clone(), lease.started_at));
         Ok(open)
@@ -179,6 +188,7 @@ impl EnforcementPoints<'_> {
     /// Ends the lost leases whose ids `is_meant` accepts, and returns their number.
     pub fn clear_leases(&self, is_meant: impl Fn(&str) -> bool) -> Result<usize, NodeError> {
         let mut lost = leases::load(self.node.directory.dir(), self.node.directory.ledger.now())?;
+        lost.extend(self.logged_points(&lost)?);
         lost.retain(|stored| stored.is_lost && is_meant(&stored.lease.id.to_string()));
         for stored in &lost {
             leases::clear(
@@ -259,9 +269,13 @@ impl EnforcementPoints<'_> {
         self.node.role() == Role::Replica && !self.has_server()
     }
 
-    /// Counts one denied start. At most once a minute for each subject, returns the number to record.
-    pub fn count_denied_start(&self, subject: &Subject, at: Timestamp) -> io::Result<Option<u64>> {
-        denied_starts::count(self.node.directory.dir(), subject, at)
+    /// Counts one denied start, and returns the events to record.
+    pub fn count_denied_start(
+        &self,
+        subject: &Subject,
+        refusal: RecordEvent,
+    ) -> io::Result<Vec<RecordEvent>> {
+        denied_starts::count(self.node.directory.dir(), subject, refusal)
     }
 
     /// Stores that the wrapper `id` waits, or has stopped waiting.
