@@ -61,7 +61,7 @@ class Model:
             options = [f"--tolerance={tolerance}", f"--grace={plan.grace}", *["--resume"] * plan.resumes]
             # The model is the child of a start script, and inherits its handling of SIGTERM.
             trap = "trap '' TERM; " if plan.drains else ""
-            model = ["sh", "-c", f'{trap}"$@"; exit', "sh", *model]
+            model = ["sh", "-c", f'{trap}"$@"; exit', "sh", *["setsid"] * plan.has_worker, *model]
 
         is_other_version = self._subject == BYSTANDER and plan.has_other_version
         subject = [SUBJECT, f"--context={OTHER_VERSION}"] if is_other_version else [self._subject]

@@ -103,6 +103,8 @@ class Plan:
     resumes: bool = False
     drains: bool = False
     """Whether the model ignores SIGTERM, which leaves time to look for evidence that comes too early."""
+    has_worker: bool = False
+    """Whether the model runs in a session of its own, as torchrun's workers do."""
     has_voted: bool = False
     """Whether the signers' embedded nodes vote on something else first. A node that has written is stricter."""
     is_impatient: bool = False
@@ -189,6 +191,8 @@ class Plan:
             yield replace(self, resumes=False)
         if self.drains:
             yield replace(self, drains=False)
+        if self.has_worker:
+            yield replace(self, has_worker=False)
         if self.has_voted:
             yield replace(self, has_voted=False)
         if self.uses_tls:
@@ -212,6 +216,7 @@ class Plan:
             *([f"{self.limit}'s limit"] if self.limit else []),
             *(["resumes"] if self.resumes else []),
             *(["drains"] if self.drains else []),
+            *(["worker in its own session"] if self.has_worker else []),
             *(["nodes have voted"] if self.has_voted else []),
             *(["impatient nodes"] if self.is_impatient else []),
             *(["TLS"] if self.uses_tls else []),

@@ -369,6 +369,16 @@ def _after_false_alarm(prelude: Prelude) -> Theme:
     return followed
 
 
+def _with_worker(kind: str) -> Theme:
+    """The model has left its wrapper's process group, and the wrapper then fails in that way."""
+
+    def failing(random: Random, plan: Plan) -> Plan:
+        moment: Moment = random.choice(["before", "midway"])
+        return replace(plan, has_worker=True, faults=(Fault(kind, plan.watched, moment),))
+
+    return failing
+
+
 _HOSTED = ["servers", "serverless", "clients", "host-database", "all-database"]
 
 _FALSE_ALARMS: list[Prelude] = ["restored-stop", "lifted-stop"]
@@ -426,6 +436,11 @@ SERIES: list[list[tuple[str, Theme]]] = [
         (deployment, _after_false_alarm(prelude))
         for deployment in ("servers", "serverless", "host-database")
         for prelude in _FALSE_ALARMS
+    ],
+    [
+        (deployment, _with_worker(kind))
+        for deployment in ("servers", "clients", "serverless", "host-database")
+        for kind in ("kill-wrapper", "pause-wrapper", "kill-by-name")
     ],
 ]
 """For each series, the deployments and themes that its seeds take in turn."""
