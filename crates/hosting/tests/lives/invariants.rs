@@ -4,7 +4,8 @@
 //! 2. If members with enough weight sign a stop within its voting day, every installation that can reach one of their
 //!    servers denies within three rounds, with or without the host. One that an honest host serves takes one step, and
 //!    never allows a revoked model again.
-//! 3. A pending stop never allows anything, and denies only if current members with enough weight each approved it.
+//! 3. A pending stop never allows anything, and denies only if current members with enough weight each approved it, or
+//!    an identical stop of the same day.
 //! 4. No acknowledged statement disappears without its signer being told.
 //! 5. Nobody is accused without two conflicting signatures or a signed illegal entry.
 //! 6. Once faults end, all installations give the same answers, using only the commands that the messages name. That
@@ -58,6 +59,13 @@ struct Approval {
 impl Stop {
     const fn is_freeze(&self) -> bool {
         self.action.revokes().is_none()
+    }
+
+    /// The members who have approved this stop or one of its twins.
+    fn approvers(&self, stops: &[Self]) -> BTreeSet<usize> {
+        let is_twin = |it: &&Self| it.action == self.action && (it.date - self.date).abs() <= DAY;
+        let approvals = stops.iter().filter(is_twin).flat_map(|it| &it.approvals);
+        approvals.map(|approval| approval.member).collect()
     }
 }
 
@@ -223,7 +231,8 @@ impl Life {
                 let explains = |stop: &Stop| {
                     stop.target == *name
                         && stop.is_freeze() == (answer == "frozen")
-                        && (stop.approvals.len() > 1 || state.members.iter().count() < 3)
+                        && (stop.approvers(&self.stops).len() > 1
+                            || state.members.iter().count() < 3)
                 };
                 assert!(
                     !matches!(answer, "frozen" | "revoked") || self.stops.iter().any(explains),
@@ -233,14 +242,11 @@ impl Life {
             let members = state.members.iter().count();
             let known_before = self.known_members.insert(machine, members);
             for pending in authorizer.pending() {
-                let stop = self
-                    .stops
-                    .iter_mut()
-                    .find(|stop| stop.id == pending.proposal)
-                    .unwrap();
+                let index = self.stops.iter().position(|it| it.id == pending.proposal);
+                let approvers = self.stops[index.unwrap()].approvers(&self.stops);
+                let stop = &mut self.stops[index.unwrap()];
                 // A verdict is final, and counts against the members at the stop's date that the machine knew of.
                 if stop.honoured_by.insert(machine) {
-                    let approvers = BTreeSet::from_iter(stop.approvals.iter().map(|it| it.member));
                     let at_its_date = state.members.ever().filter(|(_, member)| {
                         seconds(member.joined_at) <= stop.date
                             && member.left_at.is_none_or(|at| seconds(at) > stop.date)
