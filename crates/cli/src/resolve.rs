@@ -8,14 +8,13 @@ use althing::Decision;
 use althing::authorization::VoteBrief;
 use althing::internal::authorization::Standings;
 use althing::internal::dormant::{is_dormant, is_lost, is_moot_stop};
-use althing::internal::offers::OpenStops;
 use althing::internal::stale::{is_overtaken, lift_since};
-use althing::plan::Prospect;
 use althing::rules::State;
 use althing::rules::names::NameError;
 use althing::rules::state::ProposalState;
 use althing::values::id::{GrantId, NodeId};
 use althing::{Action, GrantKind, ProposalId, ProposalStatus, Refusal, Subject, SubjectName};
+use althing_views::SettledState;
 use althing_views::layout::{self, Text, dim, escaped};
 use althing_views::model::inventory::system_kind;
 use althing_views::model::subjects::slug;
@@ -226,8 +225,9 @@ pub fn proposal_to_vote_on<'a>(
 
 /// The main vote of an open stop, if no other vote on its subject is alive. Declining that answers the whole stop.
 fn stop_to_decline<'a>(state: &'a State, subjects: &BTreeSet<String>) -> Option<&'a ProposalState> {
-    let stops = OpenStops::new(state, state.now, |vote| Prospect::of(state, vote)).by_subject();
-    let stop = stops
+    let settled = SettledState::at_hand(state, state, state.now);
+    let stop = settled
+        .open_stops()
         .iter()
         .find(|stop| subjects.contains(&stop.target.to_string()))?;
     let is_rival = |vote: &ProposalState| {

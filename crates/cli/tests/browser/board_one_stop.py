@@ -1,15 +1,12 @@
 """One stop is one decision, on a phone: board_one_stop.py ALTHING CHROMIUM [CASE...]."""
 
 import re
-import sys
-import tempfile
 from email import message_from_bytes, policy
-from pathlib import Path
 
 from board_ballots import MEMBERS, propose
-from board_signing import log_in
-from board_site import Site, says
-from common import Browser, check
+from board_signing import log_in, run_cases
+from board_site import says
+from common import check
 from playwright.sync_api import expect
 from support.ports import free_port
 from support.waiting import wait_until
@@ -238,16 +235,5 @@ CASES = [
 ]
 
 
-def main():
-    althing, chromium = (Path(argument).absolute() for argument in sys.argv[1:3])
-    browser = Browser(chromium)
-    by_name = {case.__name__: case for case in CASES}
-    for name in sys.argv[3:] or by_name:
-        with tempfile.TemporaryDirectory() as directory, Site(althing, browser, directory, True, None) as site:
-            by_name[name](site)
-            site.close_pages()
-        print(name.replace("_", " "), flush=True)
-
-
 if __name__ == "__main__":
-    main()
+    run_cases(CASES)

@@ -321,10 +321,10 @@ CASES = [
 ]
 
 
-def main():
+def run_cases(cases):
     althing, chromium = (Path(argument).absolute() for argument in sys.argv[1:3])
     browser = Browser(chromium)
-    by_name = {case.__name__: case for case in CASES}
+    by_name = {case.__name__: case for case in cases}
     for name in sys.argv[3:] or by_name:
         with tempfile.TemporaryDirectory() as directory, Site(althing, browser, directory, True, None) as site:
             by_name[name](site)
@@ -333,4 +333,4 @@ def main():
 
 
 if __name__ == "__main__":
-    main()
+    run_cases(CASES)
