@@ -81,6 +81,8 @@ const METADATA: [&str; 4] = [
 const AGENT_ALIASES: &[&str] = &[
     "resource.attributes.gen_ai.agent.name",
     "resource.attributes.gen_ai.agent.id",
+    "resource.attributes.gen_ai.main_agent.name",
+    "resource.attributes.gen_ai.main_agent.id",
 ];
 /// The suffixes of other attributes that may name an agent, in lower case and without separators.
 const AGENT_ENDINGS: [&str; 4] = ["agent", "agentname", "agentid", "agentrole"];
@@ -89,6 +91,7 @@ const OTHER_AGENTS: &str = "from to previous next parent source target user";
 const MAX_ALIAS_BYTES: usize = 256;
 /// The attributes of an export's resource that are copied to its spans.
 const RESOURCE_ATTRIBUTES: &str = "gen_ai.agent.name gen_ai.agent.id service.name \
+                                   gen_ai.main_agent.name gen_ai.main_agent.id \
                                    deployment.environment.name deployment.environment";
 const TOOLS: &[&str] = &[
     "attributes.gen_ai.tool.name",
@@ -169,15 +172,25 @@ pub(crate) struct Response {
     id: String,
     requested_model: Option<String>,
     answering_model: Option<String>,
+    is_from_server: bool,
 }
 
 impl Response {
     fn of(span: &Value) -> Option<Self> {
+        let served = served_request(span);
         Some(Self {
-            id: text(span, &["attributes.gen_ai.response.id"])?,
+            is_from_server: served.is_some(),
+            id: text(span, &["attributes.gen_ai.response.id"]).or(served)?,
             requested_model: text(span, MODELS),
             answering_model: text(span, &["attributes.gen_ai.response.model"]),
         })
+    }
+
+    /// Returns whether the span of `outer` can count in place of this one. A server's span may name no model, and
+    /// then says nothing that its client's span lacks.
+    fn is_covered_by(&self, outer: &Self) -> bool {
+        let lacks_model = self.is_from_server && self.requested_model.is_none();
+        self == outer || lacks_model && self.id == outer.id
     }
 }
 
@@ -260,7 +273,9 @@ impl Span {
                 .filter(|_| operation != Operation::Model),
             person: first(&row, PERSONS),
             start: first(&row, STARTS).or_else(|| first(&row, &["timestamp"])),
-            request: first(&row, REQUESTS).or_else(|| first(&row, IDS)),
+            request: first(&row, REQUESTS)
+                .or_else(|| served_request(&row).map(Value::from))
+                .or_else(|| first(&row, IDS)),
             input: first(&row, INPUTS)
                 .or_else(|| input_event(&row).filter(|_| operation == Operation::Tool)),
             row,
@@ -270,6 +285,21 @@ impl Span {
     pub(crate) const fn is_call(&self) -> bool {
         matches!(self.operation, Operation::Model | Operation::Tool)
     }
+}
+
+/// vLLM's span for a request states no operation and no model. Token counts alone can't identify it, because the span
+/// of an agent or a workflow may carry the totals of the calls inside it.
+fn is_served_request(span: &Value) -> bool {
+    first(span, &["attributes.gen_ai.usage.prompt_tokens"]).is_some()
+        && text(span, NAMES).is_some_and(|name| name == "llm_request")
+}
+
+/// Returns the id that vLLM gave a request. A chat's client knows it as the id of the response.
+fn served_request(span: &Value) -> Option<String> {
+    if !is_served_request(span) {
+        return None;
+    }
+    text(span, &["attributes.gen_ai.request.id"])
 }
 
 fn invokes_agent(span: &Value) -> bool {
@@ -405,7 +435,7 @@ fn operation_of(span: &Value) -> Operation {
         other if NO_CALLS.split(' ').any(|known| known == other) => Operation::Other,
         _ if counts_tokens(span, &stated) => Operation::Other,
         _ if first(span, TOOLS).is_some() => Operation::Tool,
-        _ if first(span, MODELS).is_some() => Operation::Model,
+        _ if first(span, MODELS).is_some() || is_served_request(span) => Operation::Model,
         _ if first(
             span,
             &[

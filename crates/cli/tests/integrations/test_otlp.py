@@ -56,6 +56,19 @@ def test_the_calls_in_a_trace_are_recorded(clinic, compression):
     assert "private prompt" not in str(records)
 
 
+def test_a_request_to_vllm_is_unjudged_without_a_mapping_and_its_other_spans_are_no_calls(clinic: Any) -> None:
+    headers = {"Authorization": f"Bearer {clinic.token('record')}"}
+    provider = TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(OTLPSpanExporter(f"{clinic.url}/v1/traces", headers=headers)))
+    tracer = provider.get_tracer("vllm.llm_engine")
+    tracer.start_span("Load model").end()
+    request = {"gen_ai.request.id": "chatcmpl-1", "gen_ai.usage.prompt_tokens": 12, "gen_ai.latency.e2e": 0.8}
+    tracer.start_span("llm_request", kind=SpanKind.SERVER, attributes=request).end()
+
+    (record,) = clinic.lines("records", "find")
+    assert (record["kind"], "unjudged" in record["marks"]) == ("prediction", True), record
+
+
 def test_a_batch_that_the_exporter_retries_counts_once(clinic: Any) -> None:
     headers = {"Authorization": f"Bearer {clinic.token('record')}", "Content-Type": "application/x-protobuf"}
     delivered: list[int] = []

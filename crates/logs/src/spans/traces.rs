@@ -310,7 +310,9 @@ impl Traces {
                 own.aliases.dedup();
             }
 
-            call.is_wrapped |= own.response.is_some() && own.response == ancestor.response;
+            if let (Some(inner), Some(outer)) = (&own.response, &ancestor.response) {
+                call.is_wrapped |= inner.is_covered_by(outer);
+            }
             own.person = own.person.take().or_else(|| ancestor.person.clone());
             own.parent.clone_from(&ancestor.parent);
         }

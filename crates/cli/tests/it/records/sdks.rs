@@ -96,6 +96,91 @@ fn nested_spans_count_once_only_with_the_same_response_and_models() {
     }
 }
 
+const TOKENS: [(&str, &str); 2] = [
+    ("gen_ai.usage.prompt_tokens", "12"),
+    ("gen_ai.usage.completion_tokens", "40"),
+];
+
+/// The span that vLLM writes for a request.
+fn served(id: u8, parent: Option<u8>, request: &str) -> Value {
+    let pairs = [TOKENS[0], TOKENS[1], ("gen_ai.request.id", request)];
+    named("llm_request", span(id, parent, &pairs))
+}
+
+#[test]
+fn a_request_to_vllm_is_a_call_of_the_mappings_model() {
+    let place = place();
+    let log = export(&[(&[], &[&served(1, None, "chatcmpl-1")])]);
+    let preset = place.ok("records preset otel").stdout;
+    for (model, expected) in [("small", RUN[0]), ("large", RUN[2])] {
+        place.file("m.toml", format!("default_model = '{model}'\n{preset}"));
+        assert_eq!(judge(&place, "prediction --mapping m.toml", &log), expected);
+    }
+
+    assert_eq!(judge(&place, "prediction", &log), "refused");
+
+    place.ok("record prediction log --mapping m.toml");
+    let records = found(&place, "--request chatcmpl-1");
+    assert_eq!(records.len(), 1);
+    let output = records[0]["output"].as_str().unwrap();
+    assert!(
+        TOKENS.iter().all(|(name, _)| output.contains(name)),
+        "{output}"
+    );
+}
+
+#[test]
+fn a_request_to_vllm_counts_once_below_its_client_and_its_agent() {
+    let place = place();
+    let request = served(2, Some(1), "a");
+    let agent = span(
+        1,
+        None,
+        &[(OPERATION, "invoke_agent"), TOKENS[0], TOKENS[1]],
+    );
+    let unlabelled = named("agent run", span(1, None, &TOKENS));
+    let workflow = span(1, None, &[(OPERATION, "invoke_workflow"), TOKENS[0]]);
+    let namesake = named("llm_request", span(1, None, &[]));
+
+    let (granted, revoked) = (RUN[0], RUN[2]);
+    for (parent, expected) in [
+        (agent, vec![granted]),
+        (unlabelled, vec![granted]),
+        (named("llm_request", workflow), vec![granted]),
+        (namesake, vec![granted]),
+        (answer(1, None, "small", "a"), vec![granted]),
+        (answer(1, None, "large", "a"), vec![revoked]),
+        (answer(1, None, "large", "b"), vec![granted, revoked]),
+    ] {
+        let log = export(&[(&[], &[&request, &parent])]);
+        let verdicts = judge(&place, "prediction --subject small", &log);
+        assert_eq!(verdicts, expected.join(", "), "{parent}");
+    }
+}
+
+#[test]
+fn the_main_agent_of_a_process_answers_for_its_tool_calls() {
+    let place = place_without_limit();
+    place.pass("authorize-agent rogue");
+    place.pass("revoke-agent rogue");
+    let refill = ("gen_ai.tool.name", "refill");
+    let alone = span(1, None, &[refill]);
+    let of_booker = span(1, None, &[refill, ("gen_ai.agent.name", "booker")]);
+    let revoked = "agent:rogue refill revoked";
+
+    for key in ["gen_ai.main_agent.name", "gen_ai.main_agent.id"] {
+        for (main_agent, tool, expected) in [
+            ("booker", &alone, RUN[1]),
+            ("rogue", &alone, revoked),
+            ("rogue", &of_booker, revoked),
+            ("Front desk", &of_booker, RUN[1]),
+        ] {
+            let log = export(&[(&[(key, main_agent)], &[tool])]);
+            assert_eq!(judge(&place, "action", &log), expected, "{log}");
+        }
+    }
+}
+
 #[test]
 fn a_call_still_counts_if_the_mapping_leaves_one_of_its_two_spans_out() {
     let place = place();
