@@ -55,6 +55,7 @@ pub use predictions::{AnswerMismatch, Prediction};
 pub use privacy::persons::pseudonym;
 pub use privacy::sealing::{OpenedRecord, RecordKey};
 pub use usage::assessment::{Assessed, Assessment, Assessor};
+pub use usage::clock::ClockOffsets;
 pub use usage::event::{Enforcement, EventKind, RecordEvent};
 pub(crate) use usage::refusals::{DeniedRequest, named_context};
 pub use usage::tally::CallCounts;

@@ -4,6 +4,7 @@
 //! be deleted at any time.
 
 pub(crate) mod assessment;
+pub(crate) mod clock;
 pub(crate) mod covering;
 pub(crate) mod event;
 pub(crate) mod judgement;

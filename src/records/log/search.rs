@@ -11,7 +11,7 @@ use super::book::records_dir;
 use crate::chain::lines::LineReader;
 use crate::records::import::log_line::short;
 use crate::records::import::spelling;
-use crate::records::{RecordKind, RecordMark, RecordsError, StoredRecord};
+use crate::records::{ClockOffsets, RecordKind, RecordLog, RecordMark, RecordsError, StoredRecord};
 use crate::rules::grants::CheckReason;
 use crate::storage::{LedgerReader, OpenError};
 use crate::values::digest::Digest;
@@ -83,6 +83,28 @@ impl RecordQuery {
             }
             Ok(())
         })
+    }
+}
+
+impl RecordLog {
+    /// Searches the records for the stops at which this installation's clock was wrong, for
+    /// [`Assessor::with_clock_offsets`](crate::records::Assessor::with_clock_offsets).
+    ///
+    /// # Errors
+    /// [`RecordsError`] if the records can't be read.
+    pub fn clock_offsets(&self) -> Result<ClockOffsets, RecordsError> {
+        let mut offsets = ClockOffsets::default();
+        let files = match reader(&self.ledger) {
+            Err(RecordsError::None(_)) => return Ok(offsets),
+            files => files?,
+        };
+        scan::<RecordsError>(&files, has_any(&["clock_ahead_ms"]), |record| {
+            if let Some(event) = record.event() {
+                offsets.count(&event);
+            }
+            Ok(())
+        })?;
+        Ok(offsets)
     }
 }
 

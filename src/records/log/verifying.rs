@@ -30,8 +30,8 @@ use crate::records::usage::processes::{ProcessTally, VersionProcesses};
 use crate::records::usage::tally::Tally;
 use crate::records::usage::versions::{DenialTally, VersionTally, VersionUse};
 use crate::records::{
-    Assessor, CallCounts, Finding, RecordLog, RecordMark, RecordRestore, RecordsError, Retraction,
-    StoredRecord, VerifyLogError,
+    Assessor, CallCounts, ClockOffsets, EventKind, Finding, RecordEvent, RecordLog, RecordMark,
+    RecordRestore, RecordsError, Retraction, StoredRecord, VerifyLogError,
 };
 use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
@@ -112,6 +112,10 @@ pub struct RecordAudit {
     /// Likewise.
     #[doc(hidden)]
     pub processes: Vec<VersionProcesses>,
+    /// The events that set and lifted blocks, in order. They are of any time, because a block can last.
+    #[doc(hidden)]
+    pub blocks: Vec<RecordEvent>,
+    clock_offsets: ClockOffsets,
 }
 
 /// What a [review](RecordLog::review) covers.
@@ -215,17 +219,21 @@ pub(crate) fn verify_chain(
 ) -> Result<RecordAudit, RecordsError> {
     // A retraction comes after the records that it covers. Their index saves a second pass, but nobody has signed it.
     let mut retractions = RecordLog::at(ledger).retractions().unwrap_or_default();
+    // So does the measurement of a wrong clock, which is rare enough for a second pass.
+    let mut clock_offsets = ClockOffsets::default();
     loop {
         let basis = Basis {
             state: options.assessed_by.unwrap_or(state),
             retractions: &retractions,
+            clock_offsets: &clock_offsets,
             options,
         };
         let audit = verify_once(ledger, &basis, state, earlier)?;
-        if audit.retractions == retractions {
+        if audit.retractions == retractions && audit.clock_offsets == clock_offsets {
             return Ok(audit);
         }
         retractions = audit.retractions;
+        clock_offsets = audit.clock_offsets;
     }
 }
 
@@ -233,6 +241,7 @@ pub(crate) fn verify_chain(
 struct Basis<'a> {
     state: &'a State,
     retractions: &'a [Retraction],
+    clock_offsets: &'a ClockOffsets,
     options: &'a ReviewOptions<'a>,
 }
 
@@ -290,7 +299,9 @@ fn verify_once(
     let period = &basis.options.period;
     let mut processes = Vec::new();
     if basis.options.counts_versions {
-        processes = counts.processes.versions(period, basis.state);
+        processes = counts
+            .processes
+            .versions(period, basis.state, basis.clock_offsets);
     }
     Ok(RecordAudit {
         verified: VerifiedRecords {
@@ -314,7 +325,9 @@ fn verify_once(
         merkle: joined.merkle,
         period: period.clone(),
         tally: counts.tally,
-        overruns: counts.processes.findings(period, basis.state),
+        overruns: counts
+            .processes
+            .findings(period, basis.state, basis.clock_offsets),
         withdrawn: Vec::from_iter(counts.withdrawn.iter().map(Tally::calls)),
         newer_calls: counts.newer,
         last_entry_at: basis.state.now,
@@ -323,6 +336,8 @@ fn verify_once(
         denied_attempts: counts.denials.0,
         versions: counts.versions.into_uses(),
         processes,
+        blocks: counts.blocks,
+        clock_offsets: counts.clock_offsets,
     })
 }
 
@@ -337,6 +352,8 @@ struct Counts {
     denials: DenialTally,
     versions: VersionTally,
     processes: ProcessTally,
+    blocks: Vec<RecordEvent>,
+    clock_offsets: ClockOffsets,
 }
 
 impl Counts {
@@ -350,6 +367,8 @@ impl Counts {
             denials: DenialTally::default(),
             versions: VersionTally::default(),
             processes: ProcessTally::default(),
+            blocks: Vec::new(),
+            clock_offsets: ClockOffsets::default(),
         }
     }
 
@@ -378,6 +397,17 @@ impl Counts {
         }
     }
 
+    fn count_event(&mut self, record: &StoredRecord<'_>, event: RecordEvent, basis: &Basis<'_>) {
+        self.processes.count(record, &event);
+        self.clock_offsets.count(&event);
+        if basis.options.period.contains(&event.at()) {
+            self.denials.count(&event, basis.state);
+        }
+        if matches!(event.kind(), EventKind::Blocked | EventKind::Unblocked) {
+            self.blocks.push(event);
+        }
+    }
+
     fn add(&mut self, other: Self) {
         self.denied += other.denied;
         self.late += other.late;
@@ -386,6 +416,8 @@ impl Counts {
         self.denials.add(other.denials);
         self.versions.add(other.versions);
         self.processes.add(other.processes);
+        self.blocks.extend(other.blocks);
+        self.clock_offsets.add(other.clock_offsets);
         for (withdrawn, more) in self.withdrawn.iter_mut().zip(other.withdrawn) {
             withdrawn.add(more);
         }
@@ -450,7 +482,7 @@ impl CheckedChunk {
             omissions: Omissions::default(),
             bad: None,
         };
-        let mut assessor = Assessor::new(basis.state, &[]);
+        let mut assessor = Assessor::new(basis.state, &[]).with_clock_offsets(basis.clock_offsets);
         let mut rest = chunk;
         while !rest.is_empty() {
             let end = memchr::memchr(b'\n', rest).unwrap_or(rest.len());
@@ -468,10 +500,7 @@ impl CheckedChunk {
             if let Some(event) = record.event() {
                 found.omissions.count(&event);
                 if !is_retracted(record, basis.retractions) {
-                    found.counts.processes.count(record, &event);
-                    if basis.options.period.contains(&event.at()) {
-                        found.counts.denials.count(&event, basis.state);
-                    }
+                    found.counts.count_event(record, event, basis);
                 }
             }
             if record.has(RecordMark::Event) {

@@ -11,6 +11,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use super::clock::{ClockOffsets, WrongClock};
 use super::covering::CoveringGrant;
 use super::judgement::{RecentAnswers, has_earlier_grant};
 use crate::authorization::history::entry_of;
@@ -116,7 +117,7 @@ enum Reading {
 }
 
 impl Reading {
-    fn of_record(self, record: &StoredRecord<'_>) -> Assessed {
+    fn of_record(self, record: &StoredRecord<'_>, at: Timestamp) -> Assessed {
         match self {
             Self::Certain(outcome) => outcome.into(),
             Self::NotAllowed(covering) => Assessed {
@@ -129,7 +130,7 @@ impl Reading {
             Self::BeforeStop(_) => Outcome::Allowed.into(),
             Self::AfterStop(stop_at) => {
                 let normal_until = stop_at.as_micros().saturating_add(NORMAL_DELAY);
-                let outcome = if record.happened_at.as_micros() <= normal_until {
+                let outcome = if at.as_micros() <= normal_until {
                     Outcome::JustAfterStop
                 } else {
                     Outcome::AfterStop
@@ -170,8 +171,9 @@ fn key_fields<'a>(record: &StoredRecord<'a>) -> [Option<&'a str>; 5] {
 /// # fn main() -> Result<(), Box<dyn std::error::Error>> {
 /// let ledger = Ledger::open("governance")?;
 /// let state = ledger.state()?;
-/// let retractions = RecordLog::at("governance").retractions()?;
-/// let mut assessor = Assessor::new(&state, &retractions);
+/// let log = RecordLog::at("governance");
+/// let retractions = log.retractions()?;
+/// let mut assessor = Assessor::new(&state, &retractions).with_clock_offsets(&log.clock_offsets()?);
 /// RecordQuery::default().search("governance".as_ref(), |record| {
 ///     if let Some(found) = assessor.assess(record) {
 ///         println!("{}: {}", record.line.seq, found.assessment);
@@ -184,6 +186,7 @@ fn key_fields<'a>(record: &StoredRecord<'a>) -> [Option<&'a str>; 5] {
 pub struct Assessor<'a> {
     state: &'a State,
     retractions: &'a [Retraction],
+    wrong_clocks: Vec<WrongClock>,
     recent: RecentAnswers<ReadingKey, Reading>,
 }
 
@@ -200,29 +203,50 @@ impl<'a> Assessor<'a> {
         Self {
             state,
             retractions,
+            wrong_clocks: Vec::new(),
             recent: RecentAnswers::new(),
         }
     }
 
+    /// Reads the calls and starts around a stop by the host's clock, where the log's own is known to have differed.
+    #[must_use]
+    pub fn with_clock_offsets(mut self, offsets: &ClockOffsets) -> Self {
+        self.wrong_clocks = offsets.around_stops(self.state);
+        self
+    }
+
     /// Assesses a prediction, an action or the start of a supervised process. Returns `None` for any other record.
     pub fn assess(&mut self, record: &StoredRecord<'_>) -> Option<Assessed> {
+        let at = self.time_of(record);
         let reading = if record.kind.is_judged() {
-            self.read_call(record)
+            self.read_call(record, at)
         } else {
             let event = record.event()?;
             if event.kind() != EventKind::Started {
                 return None;
             }
-            read_start(&event, self.state)
+            read_start(&event, at, self.state)
         };
 
         if is_retracted(record, self.retractions) {
             return Some(Outcome::Retracted.into());
         }
-        Some(reading.of_record(record))
+        Some(reading.of_record(record, at))
     }
 
-    fn read_call(&mut self, record: &StoredRecord<'_>) -> Reading {
+    /// The time as of which a record is read.
+    fn time_of(&self, record: &StoredRecord<'_>) -> Timestamp {
+        // A denial has to be compared with the ledger as its writer saw it, and an imported log has a clock of its own.
+        let is_denied = record.reason.is_some_and(|it| it != CheckReason::Granted);
+        if self.wrong_clocks.is_empty() || is_denied || record.mapping().is_some() {
+            return record.happened_at;
+        }
+        let mut clocks = self.wrong_clocks.iter();
+        let converted = clocks.find_map(|clock| clock.time_of(record));
+        converted.unwrap_or(record.happened_at)
+    }
+
+    fn read_call(&mut self, record: &StoredRecord<'_>, at: Timestamp) -> Reading {
         let fields = key_fields(record);
         let is_same = |known: &ReadingKey| {
             known.kind == record.kind
@@ -237,14 +261,18 @@ impl<'a> Assessor<'a> {
                 is_late: record.is_late(),
                 fields: fields.map(|field| field.map(str::to_owned)),
             };
-            (key, read_call(record, self.state))
+            (key, read_call(record, at, self.state))
         };
-        *self.recent.answer(is_same, record.happened_at, read)
+        *self.recent.answer(is_same, at, read)
     }
 }
 
 /// Returns the reading of a call, and the period in which an equal call has the same.
-fn read_call(record: &StoredRecord<'_>, state: &State) -> (Reading, Range<Timestamp>) {
+fn read_call(
+    record: &StoredRecord<'_>,
+    at: Timestamp,
+    state: &State,
+) -> (Reading, Range<Timestamp>) {
     let always = |outcome| {
         (
             Reading::Certain(outcome),
@@ -279,7 +307,7 @@ fn read_call(record: &StoredRecord<'_>, state: &State) -> (Reading, Range<Timest
         kind: record.kind,
         subject: &subject,
         context: &context,
-        at: record.happened_at,
+        at,
         entry,
         // An import doubts a missing value only if a grant in force needs it.
         has_named_keys: is_granted || record.mapping().is_none(),
@@ -329,7 +357,7 @@ fn read_denial(call: &Call<'_>, record: &StoredRecord<'_>) -> (Reading, Range<Ti
 }
 
 /// A wrapper starts its process only after a yes.
-fn read_start(event: &RecordEvent, state: &State) -> Reading {
+fn read_start(event: &RecordEvent, at: Timestamp, state: &State) -> Reading {
     let grant = event.grant().filter(|id| state.grants.get(*id).is_some());
     let entry = grant.and_then(|grant| entry_of(state, grant));
     let (Some(grant), Some(entry), Some(subject)) = (grant, entry, event.subject()) else {
@@ -338,7 +366,7 @@ fn read_start(event: &RecordEvent, state: &State) -> Reading {
 
     // Earlier releases stored no context, so it is unknown whether a replacement covers the process.
     let Some(request) = event.request() else {
-        return stops::in_force(state, grant, None, event.at())
+        return stops::in_force(state, grant, None, at)
             .map_or(Reading::Certain(Outcome::Allowed), Reading::AfterStop);
     };
     let call = Call {
@@ -346,7 +374,7 @@ fn read_start(event: &RecordEvent, state: &State) -> Reading {
         kind: record_kind(request.kind),
         subject,
         context: &request.context,
-        at: event.at(),
+        at,
         entry,
         has_named_keys: true,
     };

@@ -93,6 +93,9 @@ pub struct RecordEvent {
     /// In the same events: the last entry of the ledger whose grants decided which keys `request` has kept.
     #[serde(skip_serializing_if = "Option::is_none")]
     entry: Option<u64>,
+    /// In a confirmation: how far this installation's clock was ahead of the host's. It is negative for a slow clock.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    clock_ahead_ms: Option<i64>,
 }
 
 impl RecordEvent {
@@ -117,6 +120,7 @@ impl RecordEvent {
             last_seen: None,
             started_at: None,
             entry: None,
+            clock_ahead_ms: None,
         }
     }
 
@@ -185,6 +189,10 @@ impl RecordEvent {
             true => self.last_seen,
             false => Some(self.at),
         }
+    }
+
+    pub(super) const fn clock_ahead_ms(&self) -> Option<i64> {
+        self.clock_ahead_ms
     }
 
     pub(super) const fn run(&self) -> Option<Uuid> {
@@ -362,6 +370,13 @@ impl RecordEvent {
     #[must_use]
     pub const fn with_last_seen(mut self, at: Option<Timestamp>) -> Self {
         self.last_seen = at;
+        self
+    }
+
+    /// Adds to a confirmation how far this installation's clock is ahead of the host's.
+    #[must_use]
+    pub const fn with_clock_ahead_ms(mut self, millis: Option<i64>) -> Self {
+        self.clock_ahead_ms = millis;
         self
     }
 

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use super::clock::WrongClock;
 use super::event::{EventKind, RecordEvent};
 use super::refusals::DeniedRequest;
 use super::uses::{UNNAMED, UsedName};
@@ -23,6 +24,9 @@ pub(crate) struct Process {
     pub(super) entry: Option<u64>,
     /// The last time at which it is known to have been running.
     pub(super) last_seen: Timestamp,
+    /// The same without its start, which a slow clock dates forward to the decision that allowed it.
+    #[serde(default)]
+    sighted_at: Option<Timestamp>,
     /// Its recorded end. If nobody observed that, it may have ended at any time since `last_seen`.
     pub(super) end: Option<Timestamp>,
 }
@@ -35,6 +39,10 @@ impl Process {
             EventKind::Stopped => (event.known_until(), Some(event.at())),
             _ => return None,
         };
+        let sighted_at = match event.kind() {
+            EventKind::Started => None,
+            _ => seen,
+        };
         Some(Self {
             subject: event.subject().cloned(),
             kind: event.subject_kind(),
@@ -44,6 +52,7 @@ impl Process {
             request: event.request(),
             entry: event.entry(),
             last_seen: seen.max(event.started_at()).unwrap_or(Timestamp::EARLIEST),
+            sighted_at,
             end,
         })
     }
@@ -56,6 +65,7 @@ impl Process {
             self.end = later.end;
         }
         self.last_seen = self.last_seen.max(later.last_seen);
+        self.sighted_at = self.sighted_at.max(later.sighted_at);
         self.started_at = self.started_at.or(later.started_at);
         self.subject = self.subject.take().or(later.subject);
         self.first_grant = self.first_grant.or(later.first_grant);
@@ -64,6 +74,20 @@ impl Process {
             self.kind = later.kind;
             self.request = later.request;
             self.entry = later.entry;
+        }
+    }
+
+    /// The same process with its times on the host's clock. The start is never moved forward, because it may have been
+    /// already.
+    pub(super) fn by_host_clock(&self, clock: WrongClock) -> Self {
+        let started_at = self.started_at.map(|at| at.min(clock.host_time(at)));
+        let sighted_at = self.sighted_at.map(|at| clock.host_time(at));
+        Self {
+            started_at,
+            sighted_at,
+            last_seen: sighted_at.max(started_at).unwrap_or(Timestamp::EARLIEST),
+            end: self.end.map(|at| clock.host_time(at)),
+            ..self.clone()
         }
     }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::assessment::lifetime::{Lifetime, Lifetimes, Overrun};
+use super::clock::ClockOffsets;
 use super::event::RecordEvent;
 use super::process::Process;
 use super::uses::UsedName;
@@ -102,6 +103,8 @@ struct InPeriod<'a> {
     process: &'a Process,
     started_at: Timestamp,
     lifetime: Lifetime,
+    /// In its whole life, each with its own beginning.
+    all_overruns: Vec<(Timestamp, Overrun)>,
     period: &'a RangeInclusive<Timestamp>,
 }
 
@@ -124,7 +127,7 @@ impl InPeriod<'_> {
 
     /// The overruns that reach into the period, each at its whole length.
     fn overruns(&self) -> impl Iterator<Item = Overrun> {
-        let all = self.lifetime.overruns(self.process.last_seen).into_iter();
+        let all = self.all_overruns.iter().copied();
         all.filter(|(from, overrun)| {
             from <= self.period.end() && overrun.until >= *self.period.start()
         })
@@ -168,17 +171,20 @@ impl ProcessTally {
         &'a self,
         period: &'a RangeInclusive<Timestamp>,
         state: &'a State,
+        offsets: &ClockOffsets,
     ) -> impl Iterator<Item = InPeriod<'a>> {
-        let mut lifetimes = Lifetimes::new(state);
+        let mut lifetimes = Lifetimes::new(state, offsets);
         self.0.values().filter_map(move |process| {
             let started_at = process.started_at?;
             if started_at > *period.end() || process.ended_by() < *period.start() {
                 return None;
             }
+            let lifetime = lifetimes.of(process);
             Some(InPeriod {
                 process,
                 started_at,
-                lifetime: lifetimes.of(process),
+                all_overruns: lifetimes.overruns(process, &lifetime),
+                lifetime,
                 period,
             })
         })
@@ -189,9 +195,10 @@ impl ProcessTally {
         &self,
         period: &RangeInclusive<Timestamp>,
         state: &State,
+        offsets: &ClockOffsets,
     ) -> Vec<VersionProcesses> {
         let mut versions = BTreeMap::new();
-        for found in self.during(period, state) {
+        for found in self.during(period, state, offsets) {
             let key = (found.process.name(), found.process.first_grant);
             let version = versions
                 .entry(key)
@@ -213,9 +220,10 @@ impl ProcessTally {
         &self,
         period: &RangeInclusive<Timestamp>,
         state: &State,
+        offsets: &ClockOffsets,
     ) -> Vec<Finding> {
         let mut by_stop = BTreeMap::new();
-        for found in self.during(period, state) {
+        for found in self.during(period, state, offsets) {
             for overrun in found.overruns() {
                 let key = (found.process.name(), overrun.stop_at);
                 let (count, longest) = by_stop.entry(key).or_insert((0, overrun));
@@ -251,21 +259,25 @@ impl ProcessTally {
 
     /// Keeps the latest of the processes that were seen since `first_day`, and before all others those that overran a
     /// stop. One that is dropped while it runs comes back with its next event.
-    pub(super) fn keep_recent(&mut self, first_day: Timestamp, state: Option<&State>) {
+    pub(super) fn keep_recent(
+        &mut self,
+        first_day: Timestamp,
+        state: Option<&State>,
+        offsets: &ClockOffsets,
+    ) {
         self.0
             .retain(|_, process| process.started_at.is_some() && process.last_seen >= first_day);
         if self.0.len() <= MOST_RECENT {
             return;
         }
 
-        let mut lifetimes = state.map(Lifetimes::new);
+        let mut lifetimes = state.map(|state| Lifetimes::new(state, offsets));
         let mut all = Vec::from_iter(std::mem::take(&mut self.0));
         all.sort_by_cached_key(|(_, process)| {
-            let lifetime = lifetimes
-                .as_mut()
-                .map(|it| it.of(process))
-                .unwrap_or_default();
-            let has_overrun = !lifetime.overruns(process.last_seen).is_empty();
+            let has_overrun = lifetimes.as_mut().is_some_and(|lifetimes| {
+                let lifetime = lifetimes.of(process);
+                !lifetimes.overruns(process, &lifetime).is_empty()
+            });
             Reverse((has_overrun, process.last_seen))
         });
         all.truncate(MOST_RECENT);

@@ -16,6 +16,7 @@ use std::path::Path;
 
 use serde::{Deserialize, Serialize};
 
+use super::clock::ClockOffsets;
 use super::processes::ProcessTally;
 use super::refusals::{DeniedAttempts, Refusals};
 use crate::chain::line::{Line, MAX_LINE_BYTES};
@@ -130,6 +131,7 @@ pub struct UseCounts {
     last_uses: BTreeMap<GrantId, Timestamp>,
     corrections: Corrections,
     processes: ProcessTally,
+    clock_offsets: ClockOffsets,
     /// Only [assessed](Self::assessed) counts have any.
     overruns: Vec<Finding>,
 }
@@ -218,7 +220,8 @@ impl UseCounts {
             assessed = self.assess_from(first, &files, state)?;
         }
         self.drop_days_before(first_day);
-        self.processes.keep_recent(first_day, state);
+        self.processes
+            .keep_recent(first_day, state, &self.clock_offsets);
 
         let must_search = !self.has_older_events && !older.is_empty();
         if must_search {
@@ -499,6 +502,7 @@ impl UseCounts {
 
     fn add_event(&mut self, event: &RecordEvent, days: &Range<Timestamp>) {
         self.omissions.count(event);
+        self.clock_offsets.count(event);
         self.add_lasting_event(event);
         // A person's statement is kept apart from the evidence of enforcement.
         if event.kind() == EventKind::SwitchedOff {

@@ -466,8 +466,11 @@ fn record(
 /// Warns if a receipt is going to show another verdict than today's ledger gives.
 fn warn_of_assessment(record: &StoredRecord<'_>, session: &CliSession) -> Result<(), CliError> {
     let state = session.state(PastArgs::default())?.current;
-    let retractions = RecordLog::at(session.dir()?).retractions()?;
-    let Some(found) = Assessor::new(&state, &retractions).assess(record) else {
+    let log = RecordLog::at(session.dir()?);
+    let retractions = log.retractions()?;
+    let mut assessor =
+        Assessor::new(&state, &retractions).with_clock_offsets(&log.clock_offsets()?);
+    let Some(found) = assessor.assess(record) else {
         return Ok(());
     };
 

@@ -11,6 +11,7 @@ use super::call::{self, Call, Permission};
 use super::{record_kind, stops};
 use crate::authorization::history::entry_of;
 use crate::receipts::confirmation::TIME_TO_STOP;
+use crate::records::usage::clock::{ClockOffsets, WrongClock};
 use crate::records::usage::process::Process;
 use crate::rules::ended_grant::EndedGrant;
 use crate::rules::kind::GrantKind;
@@ -62,7 +63,7 @@ impl Lifetime {
     }
 
     /// The overruns of a process that was last seen at `last_seen`, each with its own beginning.
-    pub(crate) fn overruns(&self, last_seen: Timestamp) -> Vec<(Timestamp, Overrun)> {
+    fn overruns(&self, last_seen: Timestamp) -> Vec<(Timestamp, Overrun)> {
         let mut overruns = Vec::new();
         for (period, cover) in &self.0 {
             let until = period.end.min(last_seen);
@@ -89,16 +90,44 @@ impl Lifetime {
 /// Reads processes by one state of the ledger.
 pub(crate) struct Lifetimes<'a> {
     state: &'a State,
+    wrong_clocks: Vec<WrongClock>,
     /// Gathering these takes as long as the subject's history, so it is done once for all of its processes.
     changes: BTreeMap<(GrantKind, Subject), BTreeSet<Timestamp>>,
 }
 
 impl<'a> Lifetimes<'a> {
-    pub(crate) const fn new(state: &'a State) -> Self {
+    pub(crate) fn new(state: &'a State, offsets: &ClockOffsets) -> Self {
         Self {
             state,
+            wrong_clocks: offsets.around_stops(state),
             changes: BTreeMap::new(),
         }
+    }
+
+    /// The overruns of a process with this `lifetime`, each with its own beginning. A process may live through many
+    /// settings of the clock, so each stop is judged by the offset that was measured for it.
+    pub(crate) fn overruns(
+        &mut self,
+        process: &Process,
+        lifetime: &Lifetime,
+    ) -> Vec<(Timestamp, Overrun)> {
+        let mut overruns = lifetime.overruns(process.last_seen);
+        for clock in self.wrong_clocks.clone() {
+            // Most processes lived at another time, and need no second reading.
+            let started_later = process.started_at > Some(clock.measured_at.max(clock.stop_at));
+            if started_later || process.last_seen < clock.since() {
+                continue;
+            }
+            let converted = process.by_host_clock(clock);
+            let found = self.of(&converted).overruns(converted.last_seen);
+            overruns.retain(|(_, it)| it.stop_at != clock.stop_at);
+            overruns.extend(
+                found
+                    .into_iter()
+                    .filter(|(_, it)| it.stop_at == clock.stop_at),
+            );
+        }
+        overruns
     }
 
     /// The result is empty unless the records name a subject, a start, and a grant that the ledger has.

@@ -29,9 +29,9 @@ impl UseCounts {
         let first_day = day_before(now, USED_DAYS - 1);
         let mut assessed = self.clone().corrected(&(first_day..Timestamp::MAX));
         assessed.drop_set_aside_before(first_day);
-        assessed.overruns = self
-            .processes
-            .findings(&(first_day..=Timestamp::MAX), state);
+        assessed.overruns =
+            self.processes
+                .findings(&(first_day..=Timestamp::MAX), state, &self.clock_offsets);
         Ok(assessed)
     }
 
@@ -66,6 +66,7 @@ impl UseCounts {
             records: first.max(oldest)..=self.next.saturating_sub(1),
             state,
             retractions: &self.retractions,
+            clock_offsets: &self.clock_offsets,
         })
     }
 

@@ -12,7 +12,7 @@ use crate::records::log::completeness::Omissions;
 use crate::records::log::disk;
 use crate::records::usage::processes::ProcessTally;
 use crate::records::usage::refusals::Refusals;
-use crate::records::{Enforcement, RecordEvent, Retraction, StoredRecord};
+use crate::records::{ClockOffsets, Enforcement, RecordEvent, Retraction, StoredRecord};
 use crate::rules::kind::GrantKind;
 use crate::storage::LedgerFiles;
 use crate::storage::side_files::REBUILT;
@@ -59,6 +59,8 @@ struct Saved {
     corrections: Corrections,
     #[serde(default)]
     processes: ProcessTally,
+    #[serde(default)]
+    clock_offsets: ClockOffsets,
 }
 
 pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts> {
@@ -101,6 +103,7 @@ pub(super) fn load(log: &LedgerFiles, first_day: Timestamp) -> Option<UseCounts>
         has_older_events: saved.has_older_events,
         corrections: saved.corrections,
         processes: saved.processes,
+        clock_offsets: saved.clock_offsets,
         overruns: Vec::new(),
         next: saved.last + 1,
         saved: saved.last + 1,
@@ -129,6 +132,7 @@ pub(super) fn save(
         has_older_events,
         corrections,
         processes,
+        clock_offsets,
         next,
         ..
     } = counts.clone();
@@ -169,6 +173,7 @@ pub(super) fn save(
         has_older_events,
         corrections,
         processes,
+        clock_offsets,
     };
     disk::save(&log.dir().join(FILE), &saved).ok()
 }

@@ -14,7 +14,7 @@ use super::violations::Violation;
 use super::{MOST_NAMES, UsedName, day_before};
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::tally::{Group, Series, Tally};
-use crate::records::{Assessor, RecordMark, Retraction, StoredRecord};
+use crate::records::{Assessor, ClockOffsets, RecordMark, Retraction, StoredRecord};
 use crate::rules::grants::CheckReason;
 use crate::rules::state::State;
 use crate::storage::{LedgerFiles, SegmentInfo};
@@ -39,6 +39,9 @@ type Decisions = BTreeSet<(Timestamp, ProposalId)>;
 pub(super) struct Corrections {
     /// The latest decisions of the ledger that the records were assessed by.
     decisions: Decisions,
+    /// Likewise. A measurement is recorded after the calls that it applies to.
+    #[serde(default)]
+    clock_offsets: ClockOffsets,
     spans: Vec<Span>,
 }
 
@@ -156,6 +159,7 @@ pub(super) struct Source<'a> {
     pub(super) records: RangeInclusive<u64>,
     pub(super) state: &'a State,
     pub(super) retractions: &'a [Retraction],
+    pub(super) clock_offsets: &'a ClockOffsets,
 }
 
 impl Source<'_> {
@@ -166,7 +170,8 @@ impl Source<'_> {
             return Ok(spans);
         }
 
-        let mut assessor = Assessor::new(self.state, self.retractions);
+        let mut assessor =
+            Assessor::new(self.state, self.retractions).with_clock_offsets(self.clock_offsets);
         for line in self.files.range(*records.start(), *records.end())? {
             let line = line?;
             let record = StoredRecord::unhashed(&line).ok_or(io::ErrorKind::InvalidData)?;
@@ -192,7 +197,11 @@ impl Source<'_> {
 impl Corrections {
     /// Assesses the new records, and those that a change of the ledger can affect. Returns how many it has read.
     pub(super) fn update(&mut self, source: &Source<'_>) -> io::Result<u64> {
-        let changed_at = self.first_change(source.state);
+        let changes = [
+            self.first_change(source.state),
+            self.first_new_offset(source),
+        ];
+        let changed_at = changes.into_iter().flatten().min();
         let assessed = self.spans.last().map_or(0, |span| span.last);
         let new = (assessed + 1).max(*source.records.start())..=*source.records.end();
 
@@ -213,6 +222,7 @@ impl Corrections {
         self.spans.sort_by_key(|span| span.first);
         self.join_spans();
         self.decisions = latest_decisions(source.state);
+        self.clock_offsets.clone_from(source.clock_offsets);
         Ok(read)
     }
 
@@ -228,6 +238,14 @@ impl Corrections {
         }
         let mut changes = current.symmetric_difference(&self.decisions);
         changes.next().map(|(at, _)| *at)
+    }
+
+    /// The earliest time to which an offset applies that was measured since the last update.
+    fn first_new_offset(&self, source: &Source<'_>) -> Option<Timestamp> {
+        let known = self.clock_offsets.around_stops(source.state);
+        let mut new = source.clock_offsets.around_stops(source.state);
+        new.retain(|clock| !known.contains(clock));
+        new.into_iter().map(|clock| clock.since()).min()
     }
 
     fn join_spans(&mut self) {

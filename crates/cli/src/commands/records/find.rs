@@ -13,7 +13,7 @@ use crate::output::CliOutput;
 use crate::resolve;
 use crate::session::{CliSession, PastArgs};
 use althing::internal::records::flat;
-use althing::records::{Assessor, OpenedRecord, RecordLog, RecordQuery, Retraction};
+use althing::records::{Assessor, ClockOffsets, OpenedRecord, RecordLog, RecordQuery, Retraction};
 use althing::values::slug::Slug;
 use althing::{Digest, GrantKind, State, SubjectName, Timestamp};
 use althing_views::text::{csv_line, escaped};
@@ -135,6 +135,7 @@ struct SelectedLog {
     /// The last record that an anchor covers, if the log was verified.
     anchored: Option<u64>,
     retractions: Vec<Retraction>,
+    clock_offsets: ClockOffsets,
 }
 
 impl<'a> Selection<'a> {
@@ -152,6 +153,8 @@ impl<'a> Selection<'a> {
             };
             logs.push(SelectedLog {
                 retractions: log.retractions()?,
+                // Damage must not keep the search from showing the records before it.
+                clock_offsets: log.clock_offsets().unwrap_or_default(),
                 log,
                 name,
                 last: u64::MAX,
@@ -222,7 +225,10 @@ impl<'a> Selection<'a> {
         let mut is_found = false;
         for selected in &self.logs {
             let state = self.state.as_deref();
-            let mut assessor = state.map(|state| Assessor::new(state, &selected.retractions));
+            let mut assessor = state.map(|state| {
+                Assessor::new(state, &selected.retractions)
+                    .with_clock_offsets(&selected.clock_offsets)
+            });
             selected.log.search(&self.query, self.person, |record| {
                 let line = &record.stored().line;
                 let has_hash = |hash| hash == line.entry_hash || record.has_input(hash);
