@@ -90,9 +90,9 @@ def interrupted_export(program: Path, work: Path, saved: Path) -> None:
 
 
 def imported_call(program: Path, work: Path, saved: Path) -> None:
-    """An imported call, ten minutes after a revocation, has lengthened the time to stop."""
+    """An imported call, ten minutes after a revocation, counts as a second enforcement point."""
     host = tour.found_alone(program, work / "importer")
-    # An imported call counts only beside another enforcement point.
+    # Up to 0.1.12, an imported call counts only beside another enforcement point.
     with host.background(tour.wrapped(tour.MODEL)) as wrapper:
         wait_until(lambda: host.run("leases")["leases"], "the lease")
         tour.decide(host, f"revoke-model {tour.MODEL}")
@@ -101,7 +101,7 @@ def imported_call(program: Path, work: Path, saved: Path) -> None:
     host.env = clock_at(LATER)
     (host.home / "calls.jsonl").write_text('{"at":"2025-02-01T01:10:00Z","request":"late"}\n')
     host.run(f"record prediction calls.jsonl --subject {tour.MODEL}")
-    wait_until(lambda: (confirmation(host)["within_ms"] or 0) > 300_000, "the corrected confirmation")
+    wait_until(lambda: confirmation(host)["running"] == 2, "the corrected confirmation")
     save(saved, importer=host)
 
 
@@ -152,7 +152,7 @@ def test_an_export_replaces_what_an_interrupted_one_has_left(restored):
 
 def test_retracting_an_imported_call_shortens_the_time_to_stop_again(restored):
     host = keeping_its_id(restored("importer"))
-    assert confirmation(host)["within_ms"] > 300_000
+    assert confirmation(host)["running"] == 2
 
     (call,) = host.lines("records find --request late")
     host.run(f"records retract {call['record']}-{call['record']} --reason Mistake")

@@ -15,7 +15,7 @@ use althing_app::status::cause_of_wait;
 use althing_app::status::dismiss_outages;
 use althing_hosting::Node;
 use althing_hosting::internal::{
-    EnforcementPoints, Lease, OpenLease, OtherMachine, WaitingWrapper,
+    EnforcementPoints, Lease, OpenLease, OtherMachine, Point, WaitingWrapper,
 };
 use althing_views::layout::{self, Column, Table, Text, dim, escaped, plural};
 use althing_views::wording::names::Names;
@@ -128,6 +128,12 @@ fn advice_on_lost(leases: &[OpenLease]) -> Text {
             "A replica's lost lease ends when that replica reports, so run `althing status` there. Any other \
              without an expiry needs `althing leases --clear ID`, once you know that it has ended. A stop that a \
              cleared lease spans can't have a complete receipt.",
+        );
+    }
+    if leases.iter().any(|lease| lease.point == Point::Log) {
+        text.warning(
+            "An imported log shows calls after a stop. Switch that system off, and clear its lease once the log has \
+             been quiet for a minute. If the log is wrong, use `althing records retract` instead.",
         );
     }
     text
@@ -260,11 +266,11 @@ pub fn running_here(
         if subject != Some(&lease.subject) {
             line += &format!("{} ", layout::bare_name(&lease.subject));
         }
-        line += &format!(
-            "on {} since {}",
-            escaped(&lease.machine),
-            layout::time(lease.started_at)
-        );
+        let place = match lease.point {
+            Point::Log => "in an imported log".to_owned(),
+            _ => format!("on {}", escaped(&lease.machine)),
+        };
+        line += &format!("{place} since {}", layout::time(lease.started_at));
         if !lease.context.is_empty() {
             line += &format!(
                 ", with {}",

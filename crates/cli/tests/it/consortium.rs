@@ -7,6 +7,7 @@ mod cut_off;
 mod delivery;
 mod following;
 mod hearing;
+mod logs_and_clocks;
 mod machine_list;
 mod one_stop;
 mod out_of_touch;

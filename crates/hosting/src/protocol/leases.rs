@@ -5,6 +5,7 @@ mod count;
 mod delay;
 mod events;
 mod lease;
+mod logged;
 mod merging;
 mod recorded;
 mod replica;

@@ -118,8 +118,9 @@ pub(crate) fn store_calls(dir: &Path, calls: &Lease) -> io::Result<bool> {
     let mut lease = calls.clone();
     if let Some(LeaseFile { lease: stored, .. }) = read(&path(dir, lease.id, "ended"))? {
         lease.add_calls(&stored);
-        let is_wider =
-            lease.started_at < stored.started_at || lease.known_until() > stored.known_until();
+        let is_wider = lease.started_at < stored.started_at
+            || lease.known_until() > stored.known_until()
+            || lease.last_seen > stored.last_seen;
         let is_news = is_wider || lease.is_retracted();
         if !is_news || !stored.is_recorded_call() || stored.is_retracted() {
             return Ok(false);

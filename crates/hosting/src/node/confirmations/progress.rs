@@ -84,6 +84,16 @@ pub(in crate::node) struct ConfirmationProgress {
 }
 
 impl ConfirmationProgress {
+    /// The local time of a stop's decision, if it has been measured or corrected for that date.
+    pub(in crate::node) fn start_of(
+        &self,
+        stop: ProposalId,
+        decided_at: Timestamp,
+    ) -> Option<Start> {
+        let (at, start) = self.starts.get(&stop)?;
+        (*at == decided_at).then_some(*start)
+    }
+
     /// Those of `stops` that this installation can confirm.
     pub(in crate::node) fn confirmable(&self, stops: &[Stop]) -> Vec<Stop> {
         let mut stops = stops.to_vec();

@@ -1,6 +1,6 @@
 //! Counts the enforcement points that each recent stop applies to, for the installation's reports.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use uuid::Uuid;
 
@@ -45,24 +45,26 @@ impl StopConfirmer {
         }
 
         let stops = progress.confirmable(stops);
-        let (known, mut offset) = (std::mem::take(&mut progress.starts), None);
+        let mut starts = BTreeMap::new();
+        let mut offset = None;
         let mut counts = Vec::new();
         let mut is_unfinished = false;
         for stop in &stops {
-            let counted = |start| -> Vec<&Stored> {
-                let applies = |stored: &&Stored| stop.applies_to(&stored.lease, start, authorizer);
-                leases.iter().filter(applies).collect()
-            };
-            let measured = known.get(&stop.proposal).filter(|(at, _)| *at == stop.at);
-            let start = measured.map(|(_, start)| *start).unwrap_or_else(|| {
-                let needs_clock = stop.entry.is_some() && !counted(stop.start(None)).is_empty();
-                let measure = || *offset.get_or_insert_with(|| self.peers.clock_offset());
-                stop.start(needs_clock.then(measure).flatten())
-                    .seen_at(self.directory.now())
-            });
+            let counted = |start| stop.leases_among(leases, start, authorizer);
+            let start = progress
+                .start_of(stop.proposal, stop.at)
+                .unwrap_or_else(|| {
+                    // A clock that is slow by minutes puts work after the stop long before it.
+                    let assumed = stop.start(None).seen_at(self.directory.now());
+                    let may_matter = assumed.is_misdated || !counted(assumed).is_empty();
+                    let needs_clock = stop.entry.is_some() && may_matter;
+                    let measure = || *offset.get_or_insert_with(|| self.peers.clock_offset());
+                    stop.start(needs_clock.then(measure).flatten())
+                        .seen_at(self.directory.now())
+                });
 
             if start.is_measured || start.is_misdated {
-                progress.starts.insert(stop.proposal, (stop.at, start));
+                starts.insert(stop.proposal, (stop.at, start));
             }
             let counted = counted(start);
             kept.extend(counted.iter().map(|stored| stored.lease.id));
@@ -72,6 +74,7 @@ impl StopConfirmer {
             count_replicas(&mut count, stop, start, replicas, authorizer.state());
             counts.push(count);
         }
+        progress.starts = starts;
 
         // A server may get its first lease while it is cut off from its peers, so it enrols in advance.
         let must_enrol = self.directory.server.get().is_some()

@@ -129,7 +129,9 @@ impl EnforcementPoints<'_> {
             }
             end.at = shifted(end.at, offset).min(now);
             // A replica has worked out from its own records which stop their calls count for.
-            if !end.is_of_calls() {
+            if end.is_of_calls() {
+                lease.last_seen = last_seen;
+            } else {
                 end.decision =
                     (self.node.authorizer().ok().filter(|_| end.denied)).and_then(|now| {
                         let stops = Stop::recent(&now).into_iter();

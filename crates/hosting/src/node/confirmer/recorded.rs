@@ -1,10 +1,12 @@
 //! Turns the records of calls around a stop into ended leases, which the round then counts like any other.
 
+use std::collections::BTreeMap;
 use std::io;
 use std::path::Path;
 
 use crate::node::confirmations::progress::ConfirmationProgress;
-use crate::protocol::leases::{CallsAroundStops, Searched, Stop};
+use crate::node::{EnforcementPoints, NodeError};
+use crate::protocol::leases::{CallsAroundStops, Searched, Stop, Stored};
 use crate::store::{leases, record_tail};
 use althing::authorization::Authorizer;
 use althing::internal::records::spooled_requests;
@@ -57,4 +59,29 @@ pub(super) fn add_recorded_calls(
     }
     progress.searched = Some(searched);
     Ok(has_later_calls)
+}
+
+impl EnforcementPoints<'_> {
+    /// The work that only a log shows after a recent stop, given all stored leases.
+    pub(super) fn logged_points(&self, leases: &[Stored]) -> Result<Vec<Stored>, NodeError> {
+        if !leases.iter().any(|stored| stored.lease.is_imported_call()) {
+            return Ok(Vec::new());
+        }
+        let authorizer = self.node.directory.ledger.authorizer()?;
+        let progress = self.node.confirmations.progress()?;
+
+        // A freeze and the revocation after it count the same work, and one clearance serves both.
+        let mut points = BTreeMap::new();
+        for stop in progress.confirmable(&Stop::recent(&authorizer)) {
+            let start = progress.start_of(stop.proposal, stop.at);
+            let start = start.unwrap_or_else(|| stop.start(None));
+            let mut counted = stop.leases_among(leases, start, &authorizer);
+            counted.retain(|stored| !stored.notes.is_past);
+            for point in stop.logged_points(&counted, start, authorizer.now()) {
+                let work = (point.lease.subject.clone(), point.lease.context.clone());
+                points.entry(work).or_insert(point);
+            }
+        }
+        Ok(points.into_values().collect())
+    }
 }

@@ -110,10 +110,13 @@ impl ConfirmationSigner<'_> {
                 "{} of {} points have ended{basis}; {hash}",
                 count.stopped, count.running
             );
-            let event = RecordEvent::new(EventKind::Confirmed, content.at).with_detail(detail);
-            progress
-                .unrecorded
-                .push(event.with_decision(count.proposal));
+            let start = progress.start_of(count.proposal, count.decided_at);
+            let ahead_ms = start.map(|start| start.clock_ahead / 1_000);
+            let event = RecordEvent::new(EventKind::Confirmed, content.at)
+                .with_detail(detail)
+                .with_decision(count.proposal)
+                .with_clock_ahead_ms(ahead_ms.filter(|millis| *millis != 0));
+            progress.unrecorded.push(event);
             progress.last_signed_at = Some(content.at);
         }
         Ok(())

@@ -20,6 +20,7 @@ use crate::node::{NodeError, Replication};
 use crate::peers::{
     self, AddressBook, Announcement, PeerRequest, Publication, RequestHeader, StopFeed, SyncMessage,
 };
+use crate::protocol::clocks::HostLead;
 use crate::protocol::exchange::Summary;
 use crate::protocol::links::Peer;
 use crate::protocol::role::Reason;
@@ -468,11 +469,10 @@ impl Peers {
         }
     }
 
-    /// Measures how far the host's clock is ahead of this one, in microseconds. The result is too high by at most a
-    /// round trip.
-    pub(in crate::node) fn clock_offset(&self) -> Option<i64> {
+    /// Measures how far the host's clock is ahead of this one.
+    pub(in crate::node) fn clock_offset(&self) -> Option<HostLead> {
         if self.directory.is_host() {
-            return Some(0);
+            return Some(HostLead::NONE);
         }
         let view = self.directory.ledger.last_view()?;
         let mut peers = self.peer_list(false);
@@ -488,10 +488,13 @@ impl Peers {
             let sample = |_| {
                 let sent_at = self.directory.now();
                 let host_time = connection.exchange(&request).ok()?.host_time?;
-                Some(difference(host_time, sent_at))
+                Some(HostLead {
+                    at_least: difference(host_time, self.directory.now()),
+                    at_most: difference(host_time, sent_at),
+                })
             };
             // Take two samples, because the first includes the handshake.
-            (0..2).map_while(sample).min()
+            (0..2).map_while(sample).reduce(HostLead::narrowed)
         })
     }
 

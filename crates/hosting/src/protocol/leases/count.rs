@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::lease::{CLEARED, Lease, LeaseEnd, Point, Stored};
-use crate::protocol::clocks::{TOLERANCE, difference, shifted};
+use super::lease::{Lease, LeaseEnd, Point, Stored};
+use crate::protocol::clocks::{HostLead, TOLERANCE, difference, shifted};
 use althing::authorization::{Authorizer, Role};
 use althing::internal::confirmation::{PointCount, last_approval};
 use althing::rules::action::FreezeTarget;
@@ -38,6 +38,9 @@ pub(crate) struct Start {
     /// True if the stop was dated in this installation's future. `at` then follows from when it was first seen here.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_misdated: bool,
+    /// How far this installation's clock was found to be [ahead](HostLead::own_lead), in microseconds.
+    #[serde(default)]
+    pub(crate) clock_ahead: i64,
 }
 
 impl Start {
@@ -50,6 +53,7 @@ impl Start {
             at: shifted(now, -(TOLERANCE as i64) * 1_000_000),
             is_measured: false,
             is_misdated: true,
+            clock_ahead: 0,
         }
     }
 
@@ -151,15 +155,16 @@ impl Stop {
         votes.into_iter().filter_map(Self::recorded)
     }
 
-    /// Converts the time of the decision to this installation's clock. `offset` is an upper bound on how far the host's
-    /// clock is ahead of it, in microseconds.
-    pub(crate) fn start(&self, offset: Option<i64>) -> Start {
+    /// Converts the time of the decision to this installation's clock.
+    pub(crate) fn start(&self, offset: Option<HostLead>) -> Start {
         // A pending stop is dated by the clock of its last signer, whose offset can't be measured here.
         let offset = offset.filter(|_| self.entry.is_some());
+        let most = offset.map_or(TOLERANCE as i64 * 1_000_000, |lead| lead.at_most);
         Start {
-            at: shifted(self.at, -offset.unwrap_or(TOLERANCE as i64 * 1_000_000)),
+            at: shifted(self.at, -most),
             is_measured: offset.is_some(),
             is_misdated: false,
+            clock_ahead: offset.map_or(0, HostLead::own_lead),
         }
     }
 
@@ -302,6 +307,17 @@ impl Stop {
                 && !self.has_allowed(lease, authorizer, self.host_time(lease.started_at, start))
     }
 
+    /// Those of `leases` that this stop [applies to](Self::applies_to).
+    pub(crate) fn leases_among<'a>(
+        &self,
+        leases: &'a [Stored],
+        start: Start,
+        authorizer: &Authorizer,
+    ) -> Vec<&'a Stored> {
+        let applies = |stored: &&Stored| self.applies_to(&stored.lease, start, authorizer);
+        leases.iter().filter(applies).collect()
+    }
+
     /// Adds to `count` that a machine was declared gone at `at`, with `points` that it had not reported as ended.
     pub(crate) fn count_retired(
         &self,
@@ -377,16 +393,28 @@ impl Stop {
             .map(|it| &it.lease)
             .filter(|it| !it.is_earlier_call());
         let known_subjects = BTreeSet::from_iter(others.map(|lease| &lease.subject));
-        let seen = leases.iter().filter(|it| !it.lease.is_imported_call());
-        let seen_subjects = BTreeSet::from_iter(seen.map(|it| &it.lease.subject));
-        for Stored { lease, is_lost, .. } in leases {
+        let seen = leases
+            .iter()
+            .filter(|it| !it.lease.is_imported_call() && !it.lease.is_cleared());
+        let mut seen_subjects = BTreeSet::from_iter(seen.map(|it| &it.lease.subject));
+        let logged = self.logged_points(leases, start, authorizer.now());
+        for point in &logged {
+            // The point stands for all of its subject's imported calls.
+            seen_subjects.remove(&point.lease.subject);
+        }
+
+        for Stored { lease, is_lost, .. } in leases.iter().copied().chain(&logged) {
             // A log can show that work went on, but not that it has stopped. Counted alone, it would make a system
             // that nothing here enforces look switched off.
             if lease.is_imported_call() && !seen_subjects.contains(&lease.subject) {
                 continue;
             }
-            // These calls may be those of a point that is counted anyway.
-            if lease.is_earlier_call() && known_subjects.contains(&lease.subject) {
+            // These calls may be those of a point that is counted anyway, unless they only look early by a slow clock.
+            let only_looks_early = start.clock_ahead < 0 && lease.known_until() > start.at;
+            if lease.is_earlier_call()
+                && known_subjects.contains(&lease.subject)
+                && !only_looks_early
+            {
                 continue;
             }
             // If the subject was allowed again in between, a later stop may have ended the lease.
@@ -406,7 +434,7 @@ impl Stop {
                 Some(end) if was_allowed_by(end.at) => count.lost += 1,
                 Some(end) => {
                     count.stopped += 1;
-                    is_declared |= end.cause == CLEARED;
+                    is_declared |= lease.is_cleared();
                     count.last_stopped_at = count.last_stopped_at.max(Some(end.at));
                 }
                 None => count.lost += u32::from(*is_lost),

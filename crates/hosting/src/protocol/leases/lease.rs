@@ -11,7 +11,7 @@ use crate::protocol::clocks::{difference, shifted};
 use althing::authorization::{Authorizer, Question};
 use althing::internal::records::named_context;
 use althing::records::RecordEvent;
-use althing::{Context, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
+use althing::{Context, Digest, GrantId, GrantKind, ProposalId, State, Subject, Timestamp};
 
 /// The silence after which a point is lost. It is also the margin between a lease's term and its expiry, which covers
 /// the time between two renewals and the time that a holder needs to notice an outage.
@@ -25,7 +25,7 @@ pub(super) const PROCESS_ENDED: &str = RecordEvent::PROCESS_ENDED;
 pub(super) const RECORDED: &str = "recorded call";
 /// The same for calls just before a stop.
 pub(super) const RECORDED_EARLIER: &str = "earlier call";
-/// The same for calls after a stop in an imported log.
+/// The same for calls after a stop in an imported log. The lease's `last_seen` is the last of them that was dated.
 pub(super) const IMPORTED: &str = "imported call";
 /// What takes the place of such a lease after a retraction. No stop counts it.
 pub(super) const RETRACTED: &str = "retracted call";
@@ -46,6 +46,9 @@ pub enum Point {
     Python,
     /// A proxy that asks `/v1/gate`.
     Gate,
+    /// Work after a stop that only an imported log shows. It is listed, but no client can hold such a lease.
+    #[serde(skip_deserializing)]
+    Log,
 }
 
 /// An enforcement point's notice that it is running a model or agent under a grant.
@@ -118,6 +121,12 @@ impl LeaseEnd {
     }
 }
 
+/// The id of a lease that no point has taken. It is the same in every round.
+pub(super) fn derived_id(key: &serde_json::Value) -> Uuid {
+    let hash = Digest::of(key.to_string().as_bytes());
+    Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default())
+}
+
 const fn unknown() -> Timestamp {
     Timestamp::MAX
 }
@@ -184,6 +193,10 @@ impl Lease {
         self.has_cause(IMPORTED)
     }
 
+    pub(crate) fn is_cleared(&self) -> bool {
+        self.has_cause(CLEARED)
+    }
+
     pub(crate) fn is_retracted(&self) -> bool {
         self.has_cause(RETRACTED)
     }
@@ -202,6 +215,7 @@ impl Lease {
     /// Widens a lease for recorded calls, so that it spans those of `other` too.
     pub(crate) fn add_calls(&mut self, other: &Self) {
         self.started_at = self.started_at.min(other.started_at);
+        self.last_seen = self.last_seen.max(other.last_seen);
         if let Some(end) = &mut self.end {
             end.at = end.at.max(other.known_until());
         }

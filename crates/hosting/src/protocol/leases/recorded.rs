@@ -15,12 +15,12 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::count::Stop;
-use super::lease::{IMPORTED, Lease, Point, RECORDED, RECORDED_EARLIER};
+use super::lease::{IMPORTED, Lease, Point, RECORDED, RECORDED_EARLIER, derived_id};
 use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
 use althing::records::{Assessment, Assessor, RecordKind, RecordMark, Retraction, StoredRecord};
 use althing::rules::grants::CheckReason;
-use althing::{Digest, GrantId, GrantKind, ProposalId, Subject, Timestamp};
+use althing::{GrantId, GrantKind, ProposalId, Subject, Timestamp};
 
 /// For how long before a stop a call shows that its grant was in use, in microseconds.
 const IN_USE: i64 = 60_000_000;
@@ -235,9 +235,7 @@ impl StopCalls<'_> {
                 if lease.is_imported_call() {
                     key = serde_json::json!([key, imports.installation, imports.retracted_at]);
                 }
-                let hash = Digest::of(key.to_string().as_bytes());
-                lease.id =
-                    Uuid::from_bytes(hash.as_bytes().first_chunk().copied().unwrap_or_default());
+                lease.id = derived_id(&key);
                 lease
             })
     }
@@ -278,12 +276,17 @@ impl<'a> CallsAroundStops<'a> {
         let (Some(subject), Some(kind)) = (record.subject(), grant_kind(record.kind)) else {
             return;
         };
-        let call = Call {
+        let mut call = Call {
             lease: lease_of(kind, subject, Lease::pairs(&record.context()), timing.at),
             grant: record.grant(),
             reason: record.reason,
             is_imported: record.mapping().is_some(),
         };
+        // A row without a time may be from long before its recording, so it does not show that anything still runs.
+        let is_dated = !record.has(RecordMark::Undated) && !record.has(RecordMark::DoubtfulTime);
+        if call.is_imported && is_dated {
+            call.lease.last_seen = Some(timing.at);
+        }
         self.add_call(&call, timing);
     }
 

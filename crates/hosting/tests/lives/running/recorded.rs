@@ -183,34 +183,80 @@ fn a_revocation_is_not_credited_with_the_calls_that_a_freeze_cut_off() {
     assert_eq!(outcomes, [Outcome::NothingRunning, Outcome::Stopped]);
 }
 
+impl Group {
+    /// Lets time pass, and imports a call of `x`. Returns the number of its record.
+    fn import_call(&self, machine: usize, seconds: i64) -> u64 {
+        self.world.wait(seconds);
+        let mapping = Mapping::parse("version = 1\ntime = 'timestamp'", |_| None).unwrap();
+        self.record(machine, calls_of("x").mapping(mapping), self.now())
+    }
+
+    fn retract(&self, machine: usize, record: u64) {
+        let log = RecordLog::at(ledger_dir(&self.world.node(machine).unwrap()));
+        let wait = LockTimeout::default();
+        let retraction = log.plan_retraction(record..=record, "wrong", wait, self.now());
+        log.retract(&retraction.unwrap(), wait).unwrap();
+    }
+
+    /// The points in the second member's report on the latest stop: all, the stopped and the lost.
+    fn points(&self) -> [u64; 3] {
+        let report = &self.confirmed(0)[0].members.0[1];
+        [report.running, report.stopped, report.lost]
+    }
+}
+
 #[test]
-fn an_imported_call_lengthens_the_time_to_stop_until_it_is_retracted() {
+fn an_imported_call_lengthens_the_time_to_stop_unless_no_point_accounts_for_it() {
     for machine in [1, FLEET] {
         let mut group = Group::after(&[(Revoke, 0)]);
         let posted = group.record_call(machine);
-        let mut imports = Vec::new();
-        for _ in 0..2 {
-            group.world.wait(10);
-            let mapping = Mapping::parse("version = 1", |_| None).unwrap();
-            let at = group.now();
-            imports.push((
-                group.record(machine, calls_of("x").mapping(mapping), at),
-                at,
-            ));
-            group.live(&[(Wait, 0)]);
-            assert_eq!(group.report(1), (2, Some(at)));
-        }
+        let near = group.import_call(machine, 10);
+        let near_at = group.now();
+        group.live(&[(Wait, 0)]);
+        assert_eq!(group.report(1), (2, Some(near_at)));
 
-        let [(first, first_at), (second, _)] = imports[..] else {
-            panic!("expected two imports");
-        };
-        for (record, expected) in [(second, (2, Some(first_at))), (first, (1, Some(posted)))] {
-            let log = RecordLog::at(ledger_dir(&group.world.node(machine).unwrap()));
-            let wait = LockTimeout::default();
-            let retraction = log.plan_retraction(record..=record, "wrong", wait, group.now());
-            log.retract(&retraction.unwrap(), wait).unwrap();
+        let far = group.import_call(machine, 10);
+        group.round();
+        assert_eq!(group.points(), [2, 1, 0]);
+
+        for (record, expected) in [(far, (2, Some(near_at))), (near, (1, Some(posted)))] {
+            group.retract(machine, record);
             group.live(&[(Wait, 0), (Wait, 0)]);
             assert_eq!(group.report(1), expected);
+        }
+    }
+}
+
+#[test]
+fn an_undated_row_only_lengthens_the_time_to_stop() {
+    let mut group = Group::after(&[(Revoke, 0)]);
+    group.record_call(1);
+    group.world.wait(100);
+    let without_time = Mapping::parse("version = 1", |_| None).unwrap();
+    let at = group.now();
+    group.record(1, calls_of("x").mapping(without_time), at);
+    group.round();
+    assert_eq!(group.report(1), (2, Some(at)));
+}
+
+#[test]
+fn a_log_that_goes_on_can_be_cleared_where_it_is_and_at_the_server_that_confirms() {
+    for (machine, clearing) in [(1, 1), (FLEET, FLEET), (FLEET, 1)] {
+        let mut group = Group::after(&[(Revoke, 0)]);
+        for cleared in 0..2 {
+            group.import_call(machine, 11);
+            group.round();
+            assert_eq!(group.points(), [cleared + 1, cleared, 0]);
+
+            group.world.wait(61);
+            group.round();
+            assert_eq!(group.points(), [cleared + 1, cleared, 1]);
+
+            let count = group.at(clearing, |points| points.clear_leases(|_| true));
+            assert_eq!(count.unwrap(), 1);
+            group.round();
+            assert_eq!(group.points(), [cleared + 1, cleared + 1, 0]);
+            assert!(group.confirmed(0)[0].members.0[1].declared);
         }
     }
 }
