@@ -9,7 +9,9 @@ use althing::internal::records::{
     Finding, LogIdentity, ReviewOptions, VersionProcesses, VersionUse,
 };
 use althing::ledger::Cancellation;
-use althing::records::{CallCounts, Completeness, RecordLog, RecordsError, VerifyLogError};
+use althing::records::{
+    CallCounts, Completeness, RecordEvent, RecordLog, RecordsError, VerifyLogError,
+};
 use althing::{GrantId, NodeId, State, Timestamp};
 
 /// The result of verifying one record log against the ledger.
@@ -30,6 +32,8 @@ pub struct Integrity {
     pub denied_attempts: BTreeMap<GrantId, u64>,
     pub versions: Vec<VersionUse>,
     pub processes: Vec<VersionProcesses>,
+    /// The events that set and lifted blocks, at any time.
+    pub blocks: Vec<RecordEvent>,
 }
 
 /// Where a log comes from.
@@ -111,6 +115,7 @@ impl ReportedRecords<'_> {
             denied_attempts: audit.denied_attempts,
             versions: audit.versions,
             processes: audit.processes,
+            blocks: audit.blocks,
         })
     }
 

@@ -1,5 +1,6 @@
 //! The report for an auditor: one period, in one printable file.
 
+mod blocks;
 mod overview;
 mod processes;
 mod unenforced;
@@ -367,7 +368,7 @@ impl ReportPage<'_> {
                     td { (parts::time(proposal.opened_at)) }
                     td { (parts::time(at)) }
                     td { (elapsed(proposal.opened_at, at)) }
-                    td { (self.enforcement(proposal)) }
+                    td { (self.enforcement(proposal)) (self.blocks_before(&target, at)) }
                     td { @if self.uses.is_some() { (denied) } @else { "not included" } }
                 }
             });

@@ -234,6 +234,103 @@ fn a_process_that_is_seen_over_ten_seconds_after_a_stop_is_a_finding_with_its_de
     }
 }
 
+fn shifted(at: Timestamp, seconds: i64) -> Timestamp {
+    Timestamp::from_micros(at.as_micros().saturating_add_signed(seconds * 1_000_000)).unwrap()
+}
+
+#[test]
+fn a_process_is_judged_by_the_hosts_clock_where_a_confirmation_has_measured_its_own() {
+    // The start and the end are in true seconds from the stop.
+    for (ahead, is_measured, start, end, late_starts, delay_ms) in [
+        (30, true, -5, 0, 0, None),
+        (30, false, -5, 0, 1, Some(30_000)),
+        (30, true, 5, 12, 1, Some(12_000)),
+        (-180, true, -5, 0, 0, None),
+        (-180, true, 5, 12, 1, Some(12_000)),
+    ] {
+        let place = Place::founded();
+        let grant = place.pass(&format!("authorize-model {TRIAGE}"));
+        place.wait_days(1);
+        let stop = place.pass(&format!("revoke-model {TRIAGE}"));
+        let stop_at = decided_at(&place, &stop);
+        place.wait_days(1);
+
+        let local = |seconds: i64| shifted(stop_at, seconds + ahead);
+        let of_process = |kind, seconds| {
+            RecordEvent::new(kind, local(seconds))
+                .with_subject(TRIAGE.parse().unwrap())
+                .with_grant(grant.parse().unwrap())
+                .with_run(Uuid::from_u128(1_000))
+        };
+        record(&place, &of_process(EventKind::Started, start));
+        record(&place, &of_process(EventKind::Stopped, end));
+        // The counts are saved before the measurement, and have to be corrected.
+        let old_calls = format!("{}\n", json!({"at": shifted(stop_at, -3_600)})).repeat(5_001);
+        let log = place.file("log", old_calls);
+        place.ok(&format!("record prediction {log} --subject {TRIAGE}"));
+        place.ok("status");
+        let confirmed = RecordEvent::new(EventKind::Confirmed, local(end + 1))
+            .with_decision(stop.parse().unwrap())
+            .with_clock_ahead_ms(is_measured.then_some(ahead * 1_000));
+        record(&place, &confirmed);
+
+        let case = format!("{ahead} {is_measured} {start}");
+        let verified = place.json("records verify");
+        assert_eq!(verified["starts"]["after_stop"], late_starts, "{case}");
+        let found = overruns(&place).pop().unwrap_or_default();
+        assert_eq!(found["delay_ms"], json!(delay_ms), "{case}");
+
+        let status = &place.json("status")["after_stop"][0];
+        assert_eq!(
+            status["starts"].as_u64().unwrap_or(0),
+            late_starts,
+            "{case}"
+        );
+        assert_eq!(status["delay_ms"], json!(delay_ms), "{case}");
+        let in_report = process_attribute(&place, &stop_at.to_string(), "data-delay-ms");
+        assert_eq!(in_report, delay_ms.map(|it| it.to_string()), "{case}");
+
+        let records = place.json_lines(&format!("records find --since {}", local(start)));
+        let late = records.iter().filter(|it| it["assessment"] == "after-stop");
+        assert_eq!(late.count() as u64, late_starts, "{case}");
+    }
+}
+
+#[test]
+fn a_stops_row_has_the_block_that_was_in_force_and_no_other() {
+    let place = Place::founded();
+    place.pass(&format!("authorize-model {TRIAGE}"));
+    place.ok(&format!("block {TRIAGE} --reason Rehearsal"));
+    place.ok(&format!("unblock {TRIAGE}"));
+    place.ok("block urn:model:other --reason Unrelated");
+    place.pass(&format!("emergency-freeze {TRIAGE}"));
+    let blocks_on = |day: &str, options: &str| {
+        let line = format!(
+            "report --since {0} --until {0} --out - {options}",
+            &day[..10]
+        );
+        let report = place.ok(&line).stdout;
+        let blocks = report.split("<p data-blocked-at=\"").skip(1);
+        Vec::from_iter(blocks.map(|it| it.split("</p>").next().unwrap().to_owned()))
+    };
+    assert_eq!(blocks_on(&place.now(), ""), [""; 0]);
+
+    place.ok(&format!("block {TRIAGE} --reason 'Wrong <doses>'"));
+    let blocked_at = place.now();
+    // The block is from before the report's period.
+    place.wait_days(1);
+    place.pass(&format!("revoke-model {TRIAGE}"));
+    place.ok(&format!("unblock {TRIAGE}"));
+    place.ok("export --records copy");
+    for options in ["", "--ledger copy"] {
+        let blocks = blocks_on(&place.now(), options);
+        assert_eq!(blocks.len(), 1, "{blocks:?}");
+        assert!(blocks[0].starts_with(&blocked_at), "{blocks:?}");
+        assert!(blocks[0].contains("Wrong &lt;doses&gt;"), "{blocks:?}");
+    }
+    assert_eq!(blocks_on(&blocked_at, ""), [""; 0]);
+}
+
 #[test]
 fn a_second_grant_covers_a_process_only_if_it_allows_its_context() {
     for (env, is_covered) in [("prod", true), ("dev", false)] {
