@@ -18,6 +18,7 @@ use althing_views::uses::plural_uses;
 use althing_views::wording::advice::Advice;
 use althing_views::wording::headline::Headline;
 use althing_views::wording::names::Names;
+use althing_views::wording::versions::revoked_grant;
 use althing_views::wording::{answers, findings, mail_subjects, members, open_stop, owners, words};
 
 /// The most characters of members' names in the subject line of a mail.
@@ -175,7 +176,7 @@ impl Alert<'_> {
                 .to_owned(),
             Self::StillRunning(stop) => format!(
                 "{} was {} on {}: {}.",
-                names.target(&stop.subject),
+                stopped(stop, names),
                 stop.cause,
                 time(stop.decided_at),
                 members::confirmations(names, &stop.members)
@@ -295,6 +296,16 @@ fn is_hosts_address(url: &str, state: &State) -> bool {
     (state.host.url.as_ref()).is_some_and(|address| address.as_str() == url)
 }
 
+/// What a stop was about. After the revocation of one grant, the system may run under its others.
+fn stopped(stop: &ConfirmedStop, names: &Names<'_>) -> String {
+    let name = names.target(&stop.subject);
+    let vote = names.state().proposals.get(stop.proposal);
+    match vote.and_then(|vote| revoked_grant(names.state(), &vote.content.action)) {
+        Some(_) => format!("One approval of {name}"),
+        None => name,
+    }
+}
+
 fn may_still_run(
     stop: &ConfirmedStop,
     members: impl Iterator<Item = String>,
@@ -322,7 +333,7 @@ fn unconfirmed(overdue: &OverdueStop, names: &Names<'_>) -> String {
     let members = members.iter().map(|member| names.person(*member));
     format!(
         "{} was {} on {}, but may still be running at {}. Ask them to check that their server is up.",
-        names.target(&stop.subject),
+        stopped(stop, names),
         stop.cause,
         time(stop.decided_at),
         words::joined(members, "and").unwrap_or_default()

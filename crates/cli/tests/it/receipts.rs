@@ -219,6 +219,13 @@ fn a_receipt_says_when_only_one_grant_was_revoked_and_when_a_grant_is_frozen() {
     assert_eq!(shown(&kept)["status"], "frozen");
     let all = place.pass(&format!("revoke-model {TRIAGE}"));
     assert_eq!(shown(&format!("--stop {all}"))["only_grants"], Value::Null);
+
+    place.ok("export --records copy");
+    let stops = place.json("verify --ledger copy")["copy"]["stops"].take();
+    let only_grants = [0, 1, 2].map(|index| stops[index]["only_grants"].clone());
+    assert_eq!(only_grants, [Value::Null, Value::Null, json!([spare])]);
+    let verified = place.ok("verify --ledger copy").stdout;
+    assert!(verified.contains(&format!("grant {} of {TRIAGE}", &spare[..8])));
 }
 
 #[test]

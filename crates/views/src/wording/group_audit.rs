@@ -1,5 +1,6 @@
 //! An audit's logs and stops in words. `althing verify` and the report share them. Nothing here is escaped.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::words::{capitalized, listed, processes};
@@ -8,6 +9,8 @@ use crate::model::group_records::{FindingSource, LogStatus, LogSummary};
 use crate::model::switch_off::{has_no_machine, sole_server};
 use althing::internal::confirmation::{GroupOutcome, MemberOutcome, Outcome};
 use althing::rules::action::FreezeTarget;
+use althing::rules::grants::CheckReason;
+use althing::{GrantId, ProposalId, Timestamp};
 
 /// What no audit can detect.
 pub const UNDETECTABLE: &str = "the log of a machine without a member's key, which can't be detected because it is never anchored";
@@ -64,6 +67,26 @@ pub fn target(target: &FreezeTarget, name_of: &dyn Fn(&str) -> String) -> String
         FreezeTarget::Subject(subject) => name_of(subject.as_str()),
         FreezeTarget::Everything => "everything".to_owned(),
     }
+}
+
+/// What a stop decided, for its receipt and for `verify`. `only_grants` is `None` if it was about the whole subject.
+pub fn decision(
+    subject: &str,
+    cause: CheckReason,
+    decided_at: Timestamp,
+    proposal: ProposalId,
+    only_grants: Option<&BTreeSet<GrantId>>,
+) -> String {
+    let decided = format!("was {cause} on {} ({})", time(decided_at), proposal.short());
+    let Some(grants) = only_grants else {
+        return format!("{subject} {decided}");
+    };
+    let ids = Vec::from_iter(grants.iter().map(|grant| grant.short()));
+    let ended = match ids.as_slice() {
+        [] => "no grant".to_owned(),
+        ids => format!("grant {}", ids.join(", ")),
+    };
+    format!("{ended} of {subject} {decided}; under any other grant it may still run")
 }
 
 /// What the members have confirmed of a stop, under their names in the ledger.

@@ -16,6 +16,7 @@ use althing::replay::{ReplaySource, UncheckedSignatures};
 use althing::{Action, Checkpoint, ProposalStatus, Seconds, State};
 use althing_hosting::internal::{EnforcementPoints, Receipts};
 use althing_views::layout::{self, fields};
+use althing_views::wording::group_audit;
 
 const CAVEAT: &str = "This proves what the members signed, not that they told the truth.";
 
@@ -35,17 +36,13 @@ impl CommandReport for ShownStop<'_> {
     const SCHEMA: &'static str = "althing.stop-receipt-shown/1";
 
     fn text(&self) -> String {
-        let VerifiedStop { subject, cause, .. } = self.stop;
-        let subject = layout::bare_name(subject);
-        let at = layout::time(self.stop.decided_at);
-        let id = self.stop.proposal.short();
-        let decision = match &self.stop.only_grants {
-            None => format!("{subject} was {cause} on {at} ({id})"),
-            Some(grants) => format!(
-                "grant {} of {subject} was revoked on {at} ({id}); under any other grant it may still run",
-                Vec::from_iter(grants.iter().map(|grant| grant.short())).join(", ")
-            ),
-        };
+        let decision = group_audit::decision(
+            &layout::bare_name(&self.stop.subject),
+            self.stop.cause,
+            self.stop.decided_at,
+            self.stop.proposal,
+            self.stop.only_grants.as_ref(),
+        );
 
         let mut lines = vec![("decision", decision)];
         for (subject, digests) in &self.stop.artifacts {

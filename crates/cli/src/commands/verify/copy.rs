@@ -1,5 +1,6 @@
 //! What `althing verify` checks in copies besides their ledgers: the checkpoints, the records and the confirmations.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 use serde::Serialize;
@@ -14,7 +15,7 @@ use althing::internal::confirmation::GroupOutcome;
 use althing::records::{CallCounts, Completeness, LOG};
 use althing::rules::action::FreezeTarget;
 use althing::rules::grants::CheckReason;
-use althing::{ProposalId, State, Timestamp};
+use althing::{GrantId, ProposalId, State, Timestamp};
 use althing_views::layout::{Column, Table, Text, bare_name, escaped, green, plural, red, time};
 use althing_views::model::group_records::{AuditFinding, FindingSource, LogSummary, ReadLog};
 use althing_views::wording::{findings, group_audit};
@@ -71,6 +72,8 @@ struct StopView {
     subject: FreezeTarget,
     cause: CheckReason,
     decided_at: Timestamp,
+    /// The grants that it ended, unless it was about the whole subject.
+    only_grants: Option<BTreeSet<GrantId>>,
     /// `None` if no copy holds confirmations.
     members: Option<GroupOutcome>,
 }
@@ -126,6 +129,7 @@ impl VerifiedCopy {
             subject: stop.subject,
             cause: stop.cause,
             decided_at: stop.decided_at,
+            only_grants: only_grants(stop.proposal, state),
             members: stops.has_confirmations.then_some(stop.members),
         });
         let finding_views = records.findings.iter().map(|found| AuditFindingView {
@@ -311,13 +315,23 @@ impl StopView {
             Some(members) => group_audit::confirmations(members),
             None => "Whether it took effect is unknown.".to_owned(),
         };
-        format!(
-            "{subject} was {} on {} ({}). The signed votes prove that decision. {confirmed}",
+        let decision = group_audit::decision(
+            &subject,
             self.cause,
-            time(self.decided_at),
-            self.proposal.short()
-        )
+            self.decided_at,
+            self.proposal,
+            self.only_grants.as_ref(),
+        );
+        format!("{decision}. The signed votes prove that decision. {confirmed}")
     }
+}
+
+/// What a revocation that names one grant has ended. That is nothing if the grant had ended before.
+fn only_grants(stop: ProposalId, state: &State) -> Option<BTreeSet<GrantId>> {
+    let (_, terms) = state.proposals.get(stop)?.content.action.revokes()?;
+    let mut grants = BTreeSet::from([terms.grant_id?]);
+    grants.retain(|grant| state.grants.revoked_by(*grant) == Some(stop));
+    Some(grants)
 }
 
 /// Takes the reason why a log does not verify. An error means that it could not be read.
