@@ -9,7 +9,7 @@ from functools import cache
 import outputs
 from client import request
 from deployment import Deployment
-from facts import Call, Confirmation, Count, RevokedStatus, Shown, StatedLoss, Unconfirmed
+from facts import Call, Confirmation, Count, Decision, RevokedStatus, Shown, StatedLoss, Unconfirmed
 from history import Event
 from installation import Installation
 from layout import HOST, Machine
@@ -157,24 +157,25 @@ class Audit:
             raise SetupError(f"the server on {member} did not give {path}")
         return body
 
-    def read_confirmations(self) -> Iterator[Confirmation | Unconfirmed]:
-        """Only a member that says that everything has stopped, or that nothing ran, states an end."""
-        stops = {decision.proposal: decision for decision in self.decisions if decision.version is None}
-        for listed in self._deployment[HOST].run("status").json["confirmations"]:
-            if listed["proposal"] not in stops:
-                continue
-            stop = stops[listed["proposal"]]
-            for each in listed["members"]:
-                member = each["member"]
-                if each["outcome"] == "nothing-running":
-                    yield Confirmation(stop.at, member, stop.proposal, is_idle=True)
-                elif each["outcome"] in ("still-running", "unconfirmed"):
-                    yield Unconfirmed(time.monotonic(), member, stop.proposal)
-                elif each["outcome"] == "stopped" and not each["declared"]:
-                    end = self._clocks.true_time(each["last_stopped_at"], member)
-                    if each["within_ms"] is not None:
-                        end = min(end, stop.at + each["within_ms"] / 1000)
-                    yield Confirmation(end, member, stop.proposal)
+
+def read_confirmations(deployment: Deployment, clocks: Clocks, decisions: list[Decision]) -> Iterator[Confirmation | Unconfirmed]:
+    """Only a member that says that everything has stopped, or that nothing ran, states an end."""
+    stops = {decision.proposal: decision for decision in decisions if decision.version is None}
+    for listed in deployment[HOST].run("status").json["confirmations"]:
+        if listed["proposal"] not in stops:
+            continue
+        stop = stops[listed["proposal"]]
+        for each in listed["members"]:
+            member = each["member"]
+            if each["outcome"] == "nothing-running":
+                yield Confirmation(stop.at, member, stop.proposal, is_idle=True)
+            elif each["outcome"] in ("still-running", "unconfirmed"):
+                yield Unconfirmed(time.monotonic(), member, stop.proposal, each["outcome"] == "still-running")
+            elif each["outcome"] == "stopped" and not each["declared"]:
+                end = clocks.true_time(each["last_stopped_at"], member)
+                if each["within_ms"] is not None:
+                    end = min(end, stop.at + each["within_ms"] / 1000)
+                yield Confirmation(end, member, stop.proposal)
 
 
 def _is_version(record: Record, version: int) -> bool:

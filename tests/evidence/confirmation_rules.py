@@ -5,7 +5,7 @@ from collections.abc import Iterator
 
 from facts import Call, Confirmation, Decision, RevokedStatus, Shown, StatedLoss, Unconfirmed
 from history import History, events
-from violation import MARGIN, SKEW, Violation
+from violation import LIMIT, MARGIN, SKEW, Violation
 
 QUICK = 0.25
 """A Python call that is over within these seconds takes no lease, so a confirmation knows only when it began."""
@@ -37,6 +37,8 @@ def judge(history: History) -> Iterator[Violation]:
 
     for unconfirmed in events(history, Unconfirmed):
         yield from _left_open(unconfirmed, decisions, calls)
+        if unconfirmed.is_running and not any(loss.member == unconfirmed.member for loss in losses):
+            yield from _held_up_by_log(unconfirmed, decisions, calls)
     for status in events(history, RevokedStatus):
         yield from _false_status(status, calls)
 
@@ -81,10 +83,12 @@ def _uncovered(
         elif record.assessment in ("after_stop", "not_allowed") and stop.at <= record.dated < allowed_again:
             after.append(call)
 
-    # An imported log may be about any machine, so it only lengthens the time of work that is known to have run here.
+    # A log can't show that anything has stopped, so by itself it matters only if it goes on for too long.
     if all(call.entrance == "log" for call in before + after):
-        return
-    if confirmation.is_idle:
+        late = [call for call in after if call.at > stop.at + LIMIT + MARGIN]
+        if confirmation.is_idle:
+            yield from _each(late, "nothing ran, although a log goes on after the stop", stop)
+    elif confirmation.is_idle:
         yield from _each(before, "nothing ran, despite a call just before the stop", stop)
         yield from _each(after, "nothing ran, despite a call after the stop", stop)
     else:
@@ -101,6 +105,14 @@ def _left_open(unconfirmed: Unconfirmed, decisions: list[Decision], calls: list[
     for call in calls:
         if call.ending == "exit" and call.member == unconfirmed.member and call.subject in stopped:
             yield Violation(3, "a stop is not confirmed after a normal exit", call.entrance, call.id)
+
+
+def _held_up_by_log(unconfirmed: Unconfirmed, decisions: list[Decision], calls: list[Call]) -> Iterator[Violation]:
+    stops = {decision.subject: decision for decision in decisions if decision.proposal == unconfirmed.proposal}
+    own = [call for call in calls if call.member == unconfirmed.member and call.subject in stops]
+    if own and all(call.entrance == "log" and call.at < stops[call.subject].at + LIMIT - MARGIN for call in own):
+        detail = f"{unconfirmed.proposal[:8]} at {unconfirmed.member}"
+        yield Violation(3, "a log that ended in time counts as running", "log", detail)
 
 
 def _false_status(status: RevokedStatus, calls: list[Call]) -> Iterator[Violation]:

@@ -126,6 +126,8 @@ class Unconfirmed(Event):
 
     member: str
     proposal: str
+    is_running: bool = False
+    """Whether it said so, and was not just silent."""
 
     def __str__(self) -> str:
         return f"{self.member} has not confirmed {self.proposal[:8]}"
@@ -209,6 +211,18 @@ class Report(Event):
 
     def __str__(self) -> str:
         return f"the report of {self.member} on {self.title} has {list(self.rows)}"
+
+
+@dataclass(frozen=True)
+class LateStarts(Event):
+    """How many of a member's processes started after a stop, by an audit of its copy."""
+
+    member: str
+    proposal: str
+    count: int
+
+    def __str__(self) -> str:
+        return f"the copy of {self.member} has {self.count} starts after {self.proposal[:8]}"
 
 
 @dataclass(frozen=True)

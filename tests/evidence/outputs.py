@@ -162,6 +162,11 @@ def overruns_of_verify(verify: Record) -> tuple[Overrun, ...]:
     return tuple(Overrun(each["name"], each["delay_ms"] / 1000, each["count"]) for each in findings)
 
 
+def late_starts_of_verify(verify: Record, subject: str) -> int:
+    findings = [each for each in verify["copy"]["findings"] if each["kind"] == "started_after_stop"]
+    return sum(each["count"] for each in findings if each["name"] == subject)
+
+
 def overruns_of_status(status: Record) -> tuple[Overrun, ...]:
     listed = [each for each in status["after_stop"] if each.get("processes")]
     return tuple(Overrun(each["name"], each["delay_ms"] / 1000, each["processes"]) for each in listed)

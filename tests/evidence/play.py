@@ -1,15 +1,16 @@
-"""Runs one seed: set-up, the workloads, the incidents and their audit, and then the lasting processes and theirs."""
+"""Runs one seed: set-up, the workloads, the incidents and their audit, then the lasting processes, and a last stop."""
 
 import time
 from collections.abc import Callable, Iterable
 from functools import partial
 from pathlib import Path
 
-from audit import Audit
+from audit import Audit, read_confirmations
 from deployment import Deployment
 from endings import play_endings
 from history import Event, History
 from incidents import Incidents
+from last_stop import play_last_stop, read_last_stop
 from process_audit import ProcessAudit
 from scenario import Scenario
 from services import play_services
@@ -34,6 +35,9 @@ def play(recording_service: Path, scenario: Scenario, deployment: Deployment, da
 
     _play_calls(recording_service, scenario, deployment, clocks, group)
     _play_processes(scenario, deployment, clocks, group)
+    # This leaves a clock wrong.
+    stop = play_last_stop(scenario.last_stop, deployment, clocks, group)
+    _add_last_words(deployment.history, partial(read_last_stop, scenario.last_stop, deployment, clocks, stop))
 
 
 def _play_calls(
@@ -60,13 +64,13 @@ def _play_calls(
     def read_installations() -> Iterable[Event]:
         for member in scenario.members:
             yield from audit.read_installation(member)
-        yield from audit.read_confirmations()
+        yield from read_confirmations(deployment, clocks, audit.decisions)
 
     _add_last_words(deployment.history, read_installations)
 
 
 def _play_processes(scenario: Scenario, deployment: Deployment, clocks: Clocks, group: Group) -> None:
-    """This comes last, because it sets the clocks forward by about a month."""
+    """This comes after the calls, because it sets the clocks forward by about a month."""
     first_day, midnight = clocks.jump_to_end_of_month(scenario.services.midnight)
     play_services(scenario.services, deployment, clocks, group, midnight)
 

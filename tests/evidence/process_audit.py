@@ -11,7 +11,19 @@ from deployment import Deployment
 from facts import Overruns, Report, Row
 from history import Event
 from installation import Installation
+from outputs import Record
 from times import Clocks
+
+
+def whole_report(deployment: Deployment, auditor: Installation) -> str:
+    return auditor.text("report", *group_option(deployment), "--since", "2020-01-01", "--out", "-")
+
+
+def overruns(member: str, status: Record, verify: Record, report: str) -> Iterator[Overruns]:
+    now = time.monotonic()
+    yield Overruns(now, member, "status", outputs.overruns_of_status(status))
+    yield Overruns(now, member, "verify", outputs.overruns_of_verify(verify))
+    yield Overruns(now, member, "the report", outputs.overruns_of_report(report))
 
 
 class ProcessAudit:
@@ -26,11 +38,9 @@ class ProcessAudit:
         for member in members:
             status = self._deployment[member].run("status").json
             auditor = copy_for_auditor(self._deployment, self._clocks, member)
-            whole = auditor.text("report", *self._group, "--since", "2020-01-01", "--out", "-")
+            whole = whole_report(self._deployment, auditor)
+            yield from overruns(member, status, auditor.must("verify", *self._group), whole)
             now = time.monotonic()
-            yield Overruns(now, member, "status", outputs.overruns_of_status(status))
-            yield Overruns(now, member, "verify", outputs.overruns_of_verify(auditor.must("verify", *self._group)))
-            yield Overruns(now, member, "the report", outputs.overruns_of_report(whole))
             yield Report(now, member, "the whole run", -math.inf, math.inf, outputs.rows_of_report(whole))
 
             last_day = self._rows_of_day(auditor, self._first_day - timedelta(days=1))

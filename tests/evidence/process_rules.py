@@ -3,12 +3,9 @@
 import math
 from collections.abc import Iterator
 
-from facts import Cover, Decision, Overruns, Process, Report, StatedLoss
+from facts import Cover, Decision, LateStarts, Overruns, Process, Report, StatedLoss
 from history import History, events
-from violation import MARGIN, Violation
-
-LIMIT = 10
-"""A process that is seen running for more than these seconds after a stop is a finding."""
+from violation import LIMIT, MARGIN, Violation
 
 
 def judge(history: History) -> Iterator[Violation]:
@@ -18,18 +15,21 @@ def judge(history: History) -> Iterator[Violation]:
     losses = events(history, StatedLoss)
 
     for report in events(history, Report):
-        own = [process for process in processes if process.member == report.member]
+        own = [process for process in processes if process.member == report.member and process.at < report.at]
         for subject in sorted({each.subject for each in own} | {row.subject for row in report.rows}):
             yield from _misreport(report, subject, [each for each in own if each.subject == subject], covers, losses)
 
     for overruns in events(history, Overruns):
-        own = [process for process in processes if process.member == overruns.member]
+        own = [process for process in processes if process.member == overruns.member and process.at < overruns.at]
         for subject in sorted({each.subject for each in own} | {each.subject for each in overruns.found}):
             of_subject = [each for each in own if each.subject == subject]
             yield from _false_overrun(overruns, subject, of_subject, decisions)
             # The other processes are from before the clocks' jump, and may be too old for a status.
             if any(cover.subject == subject for cover in covers):
                 yield from _missed_overrun(overruns, subject, of_subject, decisions)
+
+    for starts in events(history, LateStarts):
+        yield from _false_late_starts(starts, processes, decisions)
 
 
 def _has_lived(process: Process, since: float, until: float) -> bool:
@@ -104,6 +104,15 @@ def _false_overrun(
         yield Violation(1, "a process is falsely a finding", "run", f"{where}: {found}, of {possible}")
     elif any(each.delay > max(possible) + MARGIN for each in found):
         yield Violation(1, "an overrun's delay is too long", "run", f"{where}: {found}, of {possible}")
+
+
+def _false_late_starts(starts: LateStarts, processes: list[Process], decisions: list[Decision]) -> Iterator[Violation]:
+    """Rule 1."""
+    (stop,) = (decision for decision in decisions if decision.proposal == starts.proposal)
+    own = [each for each in processes if each.member == starts.member and each.subject == stop.subject]
+    possible = sum(each.began is not None and each.began > stop.at - MARGIN for each in own)
+    if starts.count > possible:
+        yield Violation(1, "a start is falsely after a stop", "run", f"{starts.count} at {starts.member}")
 
 
 def _missed_overrun(

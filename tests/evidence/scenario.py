@@ -18,6 +18,9 @@ POSTGRESQL = 1_000_000
 TROUBLES = 2
 """How many incidents have a random change and trouble."""
 
+WRONG_CLOCK = 180
+"""The seconds by which one clock is off at the last stop. That is beyond what Althing assumes without measuring."""
+
 LaneKind = Literal["mcp", "mcp-url", "python", "python-slow", "python-raise", "http", "rust", "run", "log"]
 LANE_KINDS: tuple[LaneKind, ...] = get_args(LaneKind)
 WITHOUT_SERVER: tuple[LaneKind, ...] = ("mcp", "rust", "run", "log")
@@ -91,6 +94,18 @@ class Services:
         )
 
 
+@dataclass(frozen=True)
+class LastStop:
+    """One member's clock is off by minutes. Another has only a log, which goes on, and the host's log ends in time."""
+
+    skewed: str
+    ahead: int
+    logging: str
+
+    def __str__(self) -> str:
+        return f"at last {self.skewed}{self.ahead:+} and a log at {self.logging}"
+
+
 @dataclass(frozen=True, kw_only=True)
 class Scenario(Plan):
     """The fields of `Plan` only tell the harness which proxies, clocks and tokens to install."""
@@ -102,6 +117,7 @@ class Scenario(Plan):
     worker: str
     """The member at which calls end badly."""
     services: Services
+    last_stop: LastStop
 
     @property
     def age(self) -> int:
@@ -116,7 +132,8 @@ class Scenario(Plan):
         clocks = " ".join(f"{member}{skew:+}" for member, skew in self.skews) or "true"
         incidents = ", ".join(map(str, self.incidents))
         lanes = f"every entrance at {self.watched}, and {others}"
-        return f"{self.deployment}; {lanes}; clocks {clocks}; {incidents}; a worker at {self.worker}; {self.services}"
+        later = f"a worker at {self.worker}; {self.services}; {self.last_stop}"
+        return f"{self.deployment}; {lanes}; clocks {clocks}; {incidents}; {later}"
 
 
 def draw(seed: int) -> Scenario:
@@ -164,6 +181,7 @@ def draw(seed: int) -> Scenario:
         skews=tuple(skews),
         worker=random.choice([each.name for each in machines if each.has_server and each.store != "database"]),
         services=_services(random, machines),
+        last_stop=_last_stop(seed, random, machines),
     )
 
 
@@ -185,6 +203,13 @@ def _services(random: Random, machines: tuple[Machine, ...]) -> Services:
         uses_url=staying.has_server and random.random() < 0.5,
         midnight=random.randint(6, 20),
     )
+
+
+def _last_stop(seed: int, random: Random, machines: tuple[Machine, ...]) -> LastStop:
+    # Any four seeds in a row have both directions.
+    ahead = WRONG_CLOCK if seed % 4 < 2 else -WRONG_CLOCK
+    skewed, logging = random.sample(machines[1:], 2)
+    return LastStop(skewed.name, ahead, logging.name)
 
 
 def _cut_beyond_lift(random: Random, victim: Machine) -> Incident:

@@ -78,6 +78,24 @@ class CallsAfterTheStop(Case):
         self.breaks(3, *recorded(15, "after_stop"), IDLE, StatedLoss(8, 9, "c"))
 
 
+class OnlyALog(Case):
+    REVOCATION = Decision(100, "last", "model", None)
+
+    def history(self, at):
+        return self.REVOCATION, *recorded(at, "not_allowed", entrance="log", version=2)
+
+    def test_a_member_whose_log_goes_on_was_not_idle(self):
+        idle = Confirmation(100, "c", "last", is_idle=True)
+        self.breaks(3, *self.history(111.1), idle)
+        self.passes(*self.history(110.9), idle)
+
+    def test_a_log_that_ends_in_time_is_not_running(self):
+        running = Unconfirmed(200, "c", "last", is_running=True)
+        self.breaks(3, *self.history(108.9), running)
+        self.passes(*self.history(109.1), running)
+        self.passes(*self.history(108.9), replace(running, is_running=False))
+
+
 class CallsBeforeTheStop(Case):
     def test_a_member_that_was_called_in_the_last_minute_was_not_idle(self):
         late = Decision(100, "late", "model", None), Confirmation(100, "c", "late", is_idle=True)

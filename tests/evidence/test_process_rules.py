@@ -4,7 +4,7 @@ import math
 from dataclasses import replace
 
 import harness  # noqa: F401
-from facts import Cover, Decision, Overrun, Overruns, Process, Report, Row, StatedLoss
+from facts import Cover, Decision, LateStarts, Overrun, Overruns, Process, Report, Row, StatedLoss
 from histories import Case
 
 # The service may run from 0, and is revoked at 50.
@@ -24,7 +24,17 @@ def found(*delays, member="c"):
     return Overruns(200, member, "verify", tuple(Overrun("service", delay) for delay in delays))
 
 
+class Starts(Case):
+    def test_a_start_before_the_stop_is_not_after_it(self):
+        self.breaks(1, *SERVICE, process(48.9, 50), LateStarts(200, "c", "revocation", 1))
+        self.passes(*SERVICE, process(48.9, 50), LateStarts(200, "c", "revocation", 0))
+        self.passes(*SERVICE, process(49.1, 50), LateStarts(200, "c", "revocation", 1))
+
+
 class Reports(Case):
+    def test_a_report_need_not_have_a_later_process(self):
+        self.passes(process(201, 210), report(0, math.inf, ran=0))
+
     def test_a_period_has_every_process_that_lived_in_it(self):
         self.breaks(4, process(5, 11.1), report(10, 20, ran=0))
         self.passes(process(5, 11.1), report(10, 20, ran=1))

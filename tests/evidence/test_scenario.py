@@ -44,6 +44,11 @@ class Scenarios(unittest.TestCase):
     def test_in_24_seeds_an_overrun_ends_in_every_way(self):
         self.assertEqual({scenario.services.end for scenario in SCENARIOS}, set(get_args(OverrunEnd)))
 
+    def test_the_seeds_of_every_run_of_ci_have_a_fast_and_a_slow_clock(self):
+        step = (harness.DIRECTORY.parents[1] / ".ci/run").read_text().split("tests/evidence/main.py repeat ")[1]
+        seeds = step.split(" --")[0].split()
+        self.assertEqual({draw(int(seed)).last_stop.ahead > 0 for seed in seeds}, {True, False})
+
     def test_only_the_second_series_needs_postgresql(self):
         for seed in (0, POSTGRESQL - 1, POSTGRESQL):
             stores = {machine.store for machine in draw(seed).machines}

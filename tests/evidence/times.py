@@ -2,6 +2,7 @@
 
 import math
 import time
+from collections.abc import Iterable
 from datetime import date, datetime, timedelta, timezone
 
 from deployment import Deployment
@@ -24,16 +25,20 @@ class Clocks:
         self._scenario = scenario
         self._deployment = deployment
         self._jump = 0
+        self._steps: dict[str, int] = {}
         self.jumped_at = math.inf
+
+    def _ahead(self, member: str) -> float:
+        return self._scenario.skew(member) + self._steps.get(member, 0)
 
     def set(self) -> None:
         for member in self._scenario.members:
-            self._deployment[member].clock.set(self._jump + self._scenario.skew(member))
+            self._deployment[member].clock.set(self._jump + self._ahead(member))
 
     def set_auditors(self, auditor: Installation) -> None:
         if self._jump:
             auditor.environment |= auditor.clock.install()
-            auditor.clock.set(self._jump)
+            auditor.clock.set(self._jump + max(self._steps.values(), default=0))
 
     def jump_to_end_of_month(self, seconds: int) -> tuple[date, float]:
         """Sets all clocks forward to these seconds before a month begins. Returns its first day, and when it begins."""
@@ -45,7 +50,16 @@ class Clocks:
         self.set()
         return midnight.date(), midnight.timestamp() - _EPOCH - self._jump
 
+    def step(self, members: Iterable[str], seconds: int) -> None:
+        """Sets some clocks forward. Afterwards, `true_time` is wrong for their earlier timestamps."""
+        self._steps = dict.fromkeys(members, seconds)
+        self.set()
+
+    def timestamp(self, at: float, member: str) -> str:
+        """What the member's clock shows at a time after its last change."""
+        return wall_time(at + self._jump + self._ahead(member))
+
     def true_time(self, timestamp: str, member: str) -> float:
         """When the member's clock showed the timestamp."""
-        at = datetime.strptime(timestamp, FORMAT).timestamp() - _EPOCH - self._scenario.skew(member)
+        at = datetime.strptime(timestamp, FORMAT).timestamp() - _EPOCH - self._ahead(member)
         return at - self._jump if at > time.monotonic() + DAY else at

@@ -5,8 +5,11 @@ from dataclasses import dataclass
 MARGIN = 1
 """Seconds around a decision in which either verdict passes, because each machine has only its own clock."""
 
+LIMIT = 10
+"""Work that goes on for more than these seconds after a stop has to be pointed out."""
+
 SKEW = 0.3
-"""Seconds by which a machine's clock may be off."""
+"""Seconds by which a machine's clock may be off, until the last stop."""
 
 
 @dataclass(frozen=True)
