@@ -115,7 +115,9 @@ def revoke(board: Board, app: str, name: str, team: str, days_unanswered: int) -
 
     warning = f"Ask its owner, {team}, to switch it off"
     says(board.phones["wang"], warning)
-    check("confirmation" not in board.phones["wang"].inner_text("main"), "a member with a passkey owes no confirmation")
+    # The proof says what it would hold, and asks nobody for it.
+    decision = board.phones["wang"].inner_text("main").replace(board.phones["wang"].inner_text("#proof"), "")
+    check("confirmation" not in decision, "a member with a passkey owes no confirmation")
     board.mail.await_mail(["board", "emil"], warning)
     board.mail.await_mail([app], f"URGENT: {name} must stop", f"It makes up facts for {team}.")
 
