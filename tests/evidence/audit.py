@@ -158,7 +158,9 @@ class Audit:
         return body
 
 
-def read_confirmations(deployment: Deployment, clocks: Clocks, decisions: list[Decision]) -> Iterator[Confirmation | Unconfirmed]:
+def read_confirmations(
+    deployment: Deployment, clocks: Clocks, decisions: list[Decision]
+) -> Iterator[Confirmation | Unconfirmed]:
     """Only a member that says that everything has stopped, or that nothing ran, states an end."""
     stops = {decision.proposal: decision for decision in decisions if decision.version is None}
     for listed in deployment[HOST].run("status").json["confirmations"]:

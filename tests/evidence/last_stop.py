@@ -84,5 +84,7 @@ def _log_call(deployment: Deployment, clocks: Clocks, member: str) -> None:
     installation.must("record", "prediction", "last.jsonl", f"--subject={MODEL}")
 
     record = json.loads(installation.text("records", "find", "--request", name))
-    deployment.history.append(Call(now, name, "log", member, MODEL, 1, "nothing", began=now, ended=now))
-    deployment.history.append(Shown(time.monotonic(), member, record["record"], name, outputs.assessment_of(record), now))
+    deployment.history += [
+        Call(now, name, "log", member, MODEL, 1, "nothing", began=now, ended=now),
+        Shown(time.monotonic(), member, record["record"], name, outputs.assessment_of(record), dated=now),
+    ]
