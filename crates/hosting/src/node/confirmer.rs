@@ -39,7 +39,7 @@ use crate::node::sender::Sender;
 use crate::node::signer::Signer;
 use crate::node::syncer::Syncer;
 use crate::protocol::leases::{Reportable, Stop};
-use crate::store::leases;
+use crate::store::{denied_starts, leases};
 use crate::threads;
 use althing::authorization::{PinnedHeads, Role};
 use althing::internal::side_files::LEASES;
@@ -220,6 +220,9 @@ impl StopConfirmer {
                 progress.recorded.retain(|id, _| ids.contains(id));
                 progress.sighted.retain(|id, _| ids.contains(id));
                 let queued = queue_events(&leases, authorizer.state(), progress);
+                // After a failure they stay where they are, and that must not hold up a confirmation.
+                let denied = denied_starts::take_rests(self.directory.dir(), now);
+                progress.unrecorded.extend(denied.unwrap_or_default());
 
                 let mut kept = BTreeSet::new();
                 let signed = self.confirm_stops(
