@@ -172,6 +172,22 @@ def _is_configured(model: str, model_id: object) -> bool:
     return any(params.get("model_id") == model_id and _is_same(params["model"], model) for params in deployments)
 
 
+def _model_behind(deployment: Mapping[str, Any], requested: str) -> str | None:
+    """The model that a deployment would run. LiteLLM 1.117 fills in a wildcard only after it has filtered the pool.
+
+    For a wildcard this is a guess, because an alias or a fallback may have replaced the name that was requested.
+    """
+    model: str = deployment["litellm_params"]["model"]
+    if "*" not in model:
+        return model
+    pattern = re.escape(str(deployment.get("model_name"))).replace(r"\*", "(.*)")
+    match = re.fullmatch(pattern, requested)
+    if not match or len(match.groups()) != model.count("*"):
+        return None
+    parts = iter(match.groups())
+    return re.sub(r"\*", lambda _: next(parts), model)
+
+
 def _pairs(variable: str) -> dict[str, str]:
     pairs = [pair.partition("=") for pair in os.environ.get(variable, "").split(",") if pair.strip()]
     found = {key.strip(): value.strip() for key, _, value in pairs}
@@ -348,16 +364,21 @@ class _Callback(_CustomLogger):  # type: ignore[misc]
     async def async_filter_deployments(
         self, model: str, healthy_deployments: list[dict[str, Any]], *_: object, **options: object
     ) -> list[dict[str, Any]]:
-        if _is_cancellation(options.get("request_kwargs")):
+        request = parsed(options.get("request_kwargs"))
+        if _is_cancellation(request):
             return healthy_deployments
-        names = [deployment["litellm_params"]["model"] for deployment in healthy_deployments]
-        distinct = list(set(names))
+        names = [_model_behind(deployment, str(request.get("model"))) for deployment in healthy_deployments]
+        distinct = [name for name in dict.fromkeys(names) if name is not None]
         answers = await asyncio.gather(*(self._is_allowed(name) for name in distinct))
-        allowed = {name for name, is_allowed in zip(distinct, answers, strict=True) if is_allowed}
+        denied = {name for name, is_allowed in zip(distinct, answers, strict=True) if not is_allowed}
+        kept = [deployment for deployment, name in zip(healthy_deployments, names, strict=True) if name not in denied]
+        # A guess must not deny a call. The deployment that routing chooses is checked under its real name.
+        if not kept:
+            kept = [deployment for deployment in healthy_deployments if "*" in deployment["litellm_params"]["model"]]
         # An empty pool would be reported as a rate limit, without the reason.
-        if names and not allowed:
-            await self._require(names[:1])
-        return [deployment for deployment, name in zip(healthy_deployments, names, strict=True) if name in allowed]
+        if not kept:
+            await self._require(distinct[:1])
+        return kept
 
     async def async_pre_call_deployment_hook(self, kwargs: dict[str, Any], call_type: object) -> None:
         if _is_cancellation(kwargs):

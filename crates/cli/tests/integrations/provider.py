@@ -23,7 +23,7 @@ class Handler(BaseHTTPRequestHandler):
 
     def do_GET(self):
         # LiteLLM lists some providers' models by itself, at any time.
-        if self.path != "/v1/models":
+        if self.path not in ("/v1/models", "/v1/models/user"):
             self.server.requests.append(self.path)
         if self.headers["Upgrade"] == "websocket" and self.headers["Connection"].lower() == "upgrade":
             self.wfile.write(b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\r\n")
@@ -77,6 +77,9 @@ class Handler(BaseHTTPRequestHandler):
         usage = {"prompt_tokens": 3, "completion_tokens": 2, "total_tokens": 5}
         if self.path.endswith("/videos"):
             return {"object": "video", "created_at": 1, "status": "queued"}
+        if self.path.endswith("/messages"):
+            message = {"type": "message", "role": "assistant", "content": [{"type": "text", "text": "private answer"}]}
+            return message | {"stop_reason": "end_turn", "usage": {"input_tokens": 3, "output_tokens": 2}}
         if self.path.endswith("/embeddings"):
             return {"object": "list", "data": [{"object": "embedding", "index": 0, "embedding": [0.5]}], "usage": usage}
         if self.path.endswith("/responses"):

@@ -6,6 +6,7 @@ import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor, wait
 from contextlib import suppress
+from importlib.metadata import version
 from pathlib import Path
 
 import httpx
@@ -15,6 +16,8 @@ from support.ports import free_port
 from support.waiting import wait_until
 from websockets.exceptions import WebSocketException
 from websockets.sync.client import connect
+
+LITELLM = tuple(int(part) for part in version("litellm").split(".")[:2])
 
 IMAGE = [{"role": "user", "content": [{"type": "image_url", "image_url": {"url": "data:image/png;base64,AAAA"}}]}]
 CHAT = "chat/completions"
@@ -35,6 +38,7 @@ ROUTES = {
     "responses": ("responses", {"model": "risky", "input": "private prompt"}, 403),
     "messages": ("messages", {"model": "risky", "messages": MESSAGES, "max_tokens": 99}, 403),
     "wildcard": (CHAT, {"model": "any/risky", "messages": MESSAGES}, 403),
+    "pool of wildcards": (CHAT, {"model": "either/risky", "messages": MESSAGES}, 200),
     "deployment id": (CHAT, {"model": "id-0", "messages": MESSAGES}, 403),
 }
 STREAMS = ["alias", "fallback target", "completions", "responses", "messages"]
@@ -86,12 +90,13 @@ UNCHECKABLE = {
     "batches": {"model": "safe", "input_file_id": "file-1", "endpoint": "/v1/embeddings", "completion_window": "24h"},
     "direct": {"model": "other"},
     "../openai_passthrough/v1/responses": {"model": "other"},
-    "threads/thread-1/runs": {"assistant_id": "assistant-1"},
     "evals/eval-1/runs": {"model": "safe", "data_source": {"type": "completions", "model": "other"}},
     "videos/video-1/remix": {"model": "safe", "prompt": "a"},
     "videos/edits": {"model": "safe", "prompt": "a", "video": {"id": "video-1"}},
     "videos/extensions": {"model": "safe", "prompt": "a", "seconds": "4", "video": {"id": "video-1"}},
 }
+if LITELLM < (1, 116):
+    UNCHECKABLE["threads/thread-1/runs"] = {"assistant_id": "assistant-1"}
 
 # Requests without a model, for which LiteLLM or the provider could choose one.
 UNNAMED = {
@@ -139,6 +144,7 @@ def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
     upstream = {"api_base": f"http://127.0.0.1:{provider.server_port}/v1", "api_key": "none", "max_retries": 0}
     models = [(name, "risky") for name in ("risky", "alias", "backed", "pool")]
     models += [("pool", "safe"), ("safe", "safe"), ("broken", "broken"), ("any/*", "*")]
+    models += [("either/*", "*"), ("either/*", "safe"), ("openai/gpt-*", "gpt-*")]
     models += [(name, name) for name in named]
     deployments = [
         {
@@ -163,10 +169,11 @@ def start_proxy(clinic, provider, start, directory, unchecked="", named=()):
     deployments += [{"model_name": name, "litellm_params": params | upstream} for name, params in others.items()]
     target = {"model": "azure/safe", "api_base": f"{upstream['api_base']}/openai/deployments/risky"}
     deployments.append({"model_name": "azure-url", "litellm_params": upstream | target})
+    routing = {"num_retries": 0, "disable_cooldowns": True, "model_group_alias": {"nickname": "any/gpt-4o"}}
     fallbacks = [{"backed": ["safe"]}, {"broken": ["risky"]}]
     config = {
         "model_list": deployments,
-        "router_settings": {"fallbacks": fallbacks, "num_retries": 0, "disable_cooldowns": True},
+        "router_settings": routing | {"fallbacks": fallbacks},
         "litellm_settings": {
             "callbacks": "althing_ledger.litellm.callback",
             "telemetry": False,
@@ -250,6 +257,29 @@ def test_no_route_reaches_a_revoked_model(clinic, provider, start, tmp_path):
     status = clinic.run("status")
     assert status["unauthorized"] == []
     assert status["stops"][0]["denied"] >= len(ROUTES) and status["stops"][0]["stopped_at"]
+
+
+def test_every_route_through_a_wildcard_obeys_the_grant_of_the_model_behind_it(clinic, provider, start, tmp_path):
+    clinic.propose("authorize-model", "gpt-4o")
+    client = start_proxy(clinic, provider, start, tmp_path)
+    paths = [path for path in UNNAMED if path not in ("rerank", "videos", "../v1beta/interactions")]
+    # LiteLLM matches a bare name with `openai/gpt-*` by guessing its provider.
+    calls = [(path, name) for path in paths for name in ("any/gpt-4o", "gpt-4o")] + [(CHAT, "nickname")]
+
+    def reached(path, name):
+        provider.requests.clear()
+        client.post(path, json=UNNAMED[path] | {"model": name})
+        return bool(provider.requests)
+
+    assert [call for call in calls if not reached(*call)] == []
+    assert [path for path in paths if reached(path, "any/unapproved") or reached(path, "gpt-4o-mini")] == []
+    # A fallback passes through the same wildcard as the name that was denied.
+    provider.models.clear()
+    client.post(CHAT, json={"model": "any/unapproved", "fallbacks": ["any/gpt-4o"], **ASK})
+    assert provider.models == ["gpt-4o"]
+
+    clinic.propose("revoke-model", "gpt-4o")
+    assert [call for call in calls if reached(*call)] == []
 
 
 def test_requests_wait_for_a_restart_and_obey_a_stop_that_passed_meanwhile(clinic, provider, start, tmp_path):
@@ -343,6 +373,7 @@ def test_every_attempt_is_recorded_whatever_the_client_asks_and_if_the_proxy_is_
     routes = ("direct chat", "text embeddings", "completions", "responses", "messages", "fallback target")
     calls = {route: (ROUTES[route][0], ROUTES[route][1] | silent) for route in routes}
     calls |= {
+        "Anthropic's own messages": ("messages", chat | silent | {"model": "anthropic"}),
         "stream": (CHAT, chat | silent | {"model": "any/brief", "stream": True}),
         "failure": (CHAT, chat | silent | {"model": "failing"}),
         "retries": (CHAT, chat | {"model": "failing", "num_retries": 1}),
@@ -509,7 +540,9 @@ def test_no_override_or_spelling_reaches_a_revoked_model(clinic, provider, start
     assert subjects() == ["urn:model:risky"] * 3
     # On some routes, LiteLLM itself drops a model in `extra_body`. A list is refused even if all are granted.
     ignored = [route for route, request in OVERRIDES.items() if not reached(*request)]
-    assert [route for route in ignored if not route.startswith("extra_body")] == ["list of models"]
+    # Newer releases also keep the operator's `model_id`.
+    expected = ["list of models"] if LITELLM < (1, 117) else ["model_id", "list of models"]
+    assert [route for route in ignored if not route.startswith("extra_body")] == expected
     clinic.propose("revoke-model", "risky")
     assert [route for route, request in OVERRIDES.items() if reached(*request)] == []
 
