@@ -69,7 +69,9 @@ const CLIENTS: [Client; 8] = [
 const TOPICS: [&str; 4] = ["container", "compose", "model", "job"];
 
 /// Programs that run the command that follows their own options.
-const PREFIXES: [&str; 5] = ["sudo", "env", "nice", "nohup", "srun"];
+const PREFIXES: [&str; 7] = ["sudo", "env", "exec", "nice", "nohup", "srun", "timeout"];
+
+const SHELLS: [&str; 4] = ["sh", "bash", "dash", "zsh"];
 
 /// Returns the client that `command` starts, with the words that show it, such as `docker run`.
 pub fn client_of(command: &[OsString]) -> Option<(&'static Client, String)> {
@@ -78,6 +80,10 @@ pub fn client_of(command: &[OsString]) -> Option<(&'static Client, String)> {
     let leading = leading(arguments);
     if PREFIXES.contains(&program) {
         return (0..leading.len()).find_map(|index| client_of(&arguments[index..]));
+    }
+
+    if SHELLS.contains(&program) {
+        return client_of(&last_command(arguments)?);
     }
 
     let client = CLIENTS.iter().find(|it| it.programs.contains(&program))?;
@@ -101,13 +107,30 @@ pub fn works_elsewhere(command: &[OsString]) -> bool {
     command.iter().any(is_srun) || client_of(command).is_some()
 }
 
+/// The words of the last command in the text after a shell's `-c`. Earlier commands only prepare, as when `ssh` fetches
+/// the weights.
+fn last_command(arguments: &[OsString]) -> Option<Vec<OsString>> {
+    let [option, script, ..] = arguments else {
+        return None;
+    };
+    let (option, script) = (option.to_str()?, script.to_str()?.replace("\\\n", " "));
+    if !(option.starts_with('-') && option.ends_with('c')) {
+        return None;
+    }
+    let commands = script.split([';', '\n']).flat_map(|line| line.split("&&"));
+    let last = commands.filter(|it| !it.trim().is_empty()).last()?;
+    Some(last.split_whitespace().map(OsString::from).collect())
+}
+
 /// The arguments up to the first that is certainly a subcommand or program. Without knowing a program's options, any
 /// word after one may be its value.
 fn leading(arguments: &[OsString]) -> &[OsString] {
     let mut may_be_value = false;
     let certain = arguments.iter().position(|word| {
         let word = word.to_string_lossy();
-        let (is_option, has_value) = (word.starts_with('-'), word.contains('='));
+        let is_option = word.starts_with('-');
+        // `env` takes assignments, and `timeout` a duration.
+        let has_value = word.contains('=') || word.starts_with(|c: char| c.is_ascii_digit());
         let is_certain = !(may_be_value || is_option || has_value || TOPICS.contains(&&*word));
         may_be_value = is_option && !has_value;
         is_certain

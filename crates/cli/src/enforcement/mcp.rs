@@ -138,6 +138,7 @@ fn relay(
     let ending = loop {
         let started = Instant::now();
         let exit_code = process.poll();
+        process.resume();
         if process.was_abandoned() {
             break Err(InterruptionCause::Paused);
         }

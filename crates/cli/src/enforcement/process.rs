@@ -58,6 +58,8 @@ pub struct Supervised<'a> {
     works_elsewhere: bool,
     is_terminated: bool,
     was_abandoned: bool,
+    /// When the wrapper suspended the command, unless that runs again.
+    suspended_at: Option<Instant>,
     exit_code: Option<u8>,
     /// From before the command first had the terminal.
     terminal_settings: Option<Termios>,
@@ -107,6 +109,7 @@ impl<'a> Supervised<'a> {
             works_elsewhere: works_elsewhere(launch.command),
             is_terminated: false,
             was_abandoned: false,
+            suspended_at: None,
             exit_code: None,
             terminal_settings: None,
         })
@@ -128,6 +131,8 @@ impl<'a> Supervised<'a> {
     }
 
     /// Forwards signals and reaps children. Returns the command's exit code once it has one.
+    ///
+    /// After Ctrl-Z, it returns when the wrapper is continued. The command then waits for [`resume`](Self::resume).
     pub fn poll(&mut self) -> Option<u8> {
         self.watchdog.feed();
         let suspended_by = self.reap();
@@ -182,7 +187,8 @@ impl<'a> Supervised<'a> {
     }
 
     /// Suspends the command together with the wrapper, so that it never runs unwatched.
-    fn suspend(&self) {
+    fn suspend(&mut self) {
+        self.suspended_at.get_or_insert_with(Instant::now);
         // A process may start a new session just before it is suspended.
         let mut suspended = Vec::new();
         while self.descendants.signal(&[Signal::STOP], &mut suspended) {}
@@ -191,8 +197,19 @@ impl<'a> Supervised<'a> {
             self.watchdog.suspend();
         }
         let _ = kill_process(getpid(), Signal::STOP);
-        self.watchdog.feed();
-        self.descendants.signal(&[Signal::CONT], &mut Vec::new());
+    }
+
+    /// For how long the command has been suspended, if it still is.
+    pub fn suspended_for(&self) -> Option<Duration> {
+        self.suspended_at.map(|at| at.elapsed())
+    }
+
+    /// Continues the command, if it is suspended.
+    pub fn resume(&mut self) {
+        if self.suspended_at.take().is_some() {
+            self.watchdog.feed();
+            self.descendants.signal(&[Signal::CONT], &mut Vec::new());
+        }
     }
 
     fn signal_group(&self, signal: Signal) {
@@ -223,7 +240,9 @@ impl<'a> Supervised<'a> {
 
     /// Ends whatever is left of the command: SIGTERM, then SIGKILL after `grace`.
     pub fn stop(mut self, grace: Duration) -> Result<(), CliError> {
-        let is_gone = self.signal_and_wait(Signal::TERM, grace) || {
+        // The group may have a confirmation that a suspended command has ended, so it must not run again.
+        let has_grace = self.suspended_at.is_none() || self.works_elsewhere;
+        let is_gone = has_grace && self.signal_and_wait(Signal::TERM, grace) || {
             // Without permission to signal the command, SIGKILL can't work. Wait only briefly then, so that the error
             // that it is still running is not delayed.
             let is_refused = test_kill_process_group(self.leader) == Err(rustix::io::Errno::PERM);

@@ -417,7 +417,7 @@ impl Wrapper<'_> {
             .started(process.id(), &decision, self.artifact.as_ref());
         // The lease is renewed for as long as this receiver lives.
         let decisions = follow(holder, args.beat(), self.signals.waker());
-        let ending = self.supervise(&mut process, &decisions);
+        let ending = self.supervise(&mut process, &decisions, kind);
         let is_terminated = process.is_terminated();
         process
             .stop(args.grace)
@@ -458,11 +458,25 @@ impl Wrapper<'_> {
         })
     }
 
-    fn supervise(&self, process: &mut Supervised<'_>, decisions: &Receiver<News>) -> Ending {
+    fn supervise(
+        &self,
+        process: &mut Supervised<'_>,
+        decisions: &Receiver<News>,
+        kind: GrantKind,
+    ) -> Ending {
         let (started, beat, tolerance) = (Instant::now(), self.args.beat(), self.args.tolerance);
         let (mut silence, mut outage) = (Duration::ZERO, None::<(CliError, Instant)>);
         loop {
             let exit_code = process.poll();
+            if let Some(pause) = process.suspended_for() {
+                // The lease may have expired meanwhile, and a stop been confirmed.
+                let subject = self.args.subject.subject(kind);
+                match self.authority.decide(kind, &subject, &self.context) {
+                    Ok(decision) if !decision.allowed => return Ending::Denied(decision),
+                    Err(error) if pause > tolerance => return Ending::Unavailable(error),
+                    _ => process.resume(),
+                }
+            }
             if process.was_abandoned() {
                 return Ending::Paused;
             }
@@ -586,7 +600,7 @@ fn after_exit(process: &mut Supervised<'_>, code: u8, lifetime: Duration) -> End
         Some(Leftovers::Detached) if code == 0 && lifetime < STARTUP => return Ending::Daemonized,
         Some(_) => warn(
             "stopping the processes that the command left behind",
-            "a server must stay in the foreground",
+            &format!("it has ended with exit code {code}"),
         ),
         None => {}
     }

@@ -25,6 +25,8 @@ fn a_client_is_refused_before_it_starts() {
         "podman exec model serve",
         "sudo -u ops docker run vllm",
         "env A=1 /usr/bin/docker run vllm",
+        "timeout -s KILL 100 docker run vllm",
+        "bash -lc 'cd /srv && exec docker run vllm 2>&1 | tee log;'",
         "kubectl -n models exec pod -- serve",
         "ssh gpu1 serve",
         "ollama run qwen3",
@@ -52,6 +54,8 @@ fn their_other_commands_and_lookalikes_run() {
         "serve --port 80",
         "env A=1 python agent.py --transport ssh",
         "python docker run",
+        "bash -c 'ssh store cat weights > weights && vllm serve weights'",
+        "bash start.sh docker run",
     ] {
         assert_eq!(attempt(&group, command), (Value::Null, true), "{command}");
     }

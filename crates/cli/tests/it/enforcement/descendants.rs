@@ -86,6 +86,21 @@ fn ctrl_z_suspends_every_worker_until_the_wrapper_continues() {
 }
 
 #[test]
+fn a_command_that_was_stopped_while_suspended_never_runs_again() {
+    let group = Group::granting("authorize-model triage");
+    let model = "trap 'echo ran' CONT TERM; (echo up; exec sleep 600) & while :; do wait; done";
+    group.0.file("model.sh", model);
+    let wrapper = group.start("run triage --grace 600 -- sh model.sh");
+    assert_eq!(wrapper.line(), "up");
+    wrapper.signal(Signal::TSTP);
+    eventually(|| state(&wrapper.child.id().to_string()) == Some('T'));
+
+    group.decide("revoke-model triage");
+    wrapper.signal(Signal::CONT);
+    assert_eq!(wrapper.exit_code(), Some(3));
+}
+
+#[test]
 fn ctrl_z_does_not_leave_the_tasks_of_srun_unwatched() {
     let group = Group::granting("authorize-model triage");
     let srun = "trap 'trap : TERM; echo cancelled; exit' TERM; (echo up; exec sleep 600) & wait";
