@@ -236,9 +236,9 @@ impl<'a> Assessor<'a> {
 
     /// The time as of which a record is read.
     fn time_of(&self, record: &StoredRecord<'_>) -> Timestamp {
-        // A denial has to be compared with the ledger as its writer saw it, and an imported log has a clock of its own.
+        // A denial has to be compared with the ledger as its writer saw it.
         let is_denied = record.reason.is_some_and(|it| it != CheckReason::Granted);
-        if self.wrong_clocks.is_empty() || is_denied || record.mapping().is_some() {
+        if self.wrong_clocks.is_empty() || is_denied {
             return record.happened_at;
         }
         let mut clocks = self.wrong_clocks.iter();

@@ -79,9 +79,18 @@ impl WrongClock {
 
     /// When a record's call or start happened by the host's clock, if this measurement covers it.
     pub(crate) fn time_of(self, record: &StoredRecord<'_>) -> Option<Timestamp> {
+        let covered = self.since()..=self.measured_at;
+        let recorded_at = record.line.timestamp;
+        if record.mapping().is_some() {
+            // An imported log may have a clock of its own, but no call came after its recording.
+            let latest = self.host_time(recorded_at);
+            return covered
+                .contains(&recorded_at)
+                .then(|| record.happened_at.min(latest));
+        }
         // On a slow clock, a yes is dated forward to the entry that it rests on, and must not be moved twice.
-        let local = record.happened_at.min(record.line.timestamp);
-        let is_covered = (self.since()..=self.measured_at).contains(&local);
+        let local = record.happened_at.min(recorded_at);
+        let is_covered = covered.contains(&local);
         is_covered.then(|| self.host_time(local))
     }
 }

@@ -123,17 +123,19 @@ fn silence(lease: &OpenLease) -> Option<String> {
 
 fn advice_on_lost(leases: &[OpenLease]) -> Text {
     let mut text = Text::new();
-    if leases.iter().any(OpenLease::needs_operator) {
+    let is_log = |lease: &OpenLease| lease.point == Point::Log;
+    if leases.iter().any(|it| it.needs_operator() && !is_log(it)) {
         text.warning(
             "A replica's lost lease ends when that replica reports, so run `althing status` there. Any other \
              without an expiry needs `althing leases --clear ID`, once you know that it has ended. A stop that a \
              cleared lease spans can't have a complete receipt.",
         );
     }
-    if leases.iter().any(|lease| lease.point == Point::Log) {
+    if leases.iter().any(is_log) {
         text.warning(
             "An imported log shows calls after a stop. Switch that system off, and clear its lease once the log has \
-             been quiet for a minute. If the log is wrong, use `althing records retract` instead.",
+             been quiet for a minute. The stop then rests on your word, so its receipt is never complete. If the log is \
+             wrong, use `althing records retract` instead.",
         );
     }
     text
@@ -368,7 +370,7 @@ fn clear(node: &Node, wanted: &str) -> Result<usize, CliError> {
             let message =
                 format!("'{wanted}' is the id of no lost point, no other machine and no outage");
             Err(CliError::usage("lease.unknown", message).hint(
-                "`althing leases` lists them; a point is lost 20 seconds after its last renewal",
+                "`althing leases` lists them; a point is lost 20 seconds after its last renewal, and a log a minute after its last call",
             ))
         }
         count => Ok(count),

@@ -360,6 +360,8 @@ impl ReportPage<'_> {
                         @if target == FreezeTarget::Everything { "Everything" } @else { (said(&self.names.vote(proposal))) }
                         @if let Some((id, grant)) = revoked {
                             small { "only " (said(&self.names.extent(id, &grant.terms.scope))) }
+                        } @else if revoked_grant(self.authorizer.state(), action).is_some() {
+                            small { "one approval" }
                         }
                         small { (cause) }
                         // Receipts and logs refer to the system by this identifier.

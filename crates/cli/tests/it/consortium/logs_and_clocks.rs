@@ -95,6 +95,50 @@ fn a_log_whose_calls_are_in_time_undated_or_retracted_confirms_the_stop() {
 }
 
 #[test]
+fn a_log_with_calls_just_after_a_stop_confirms_it_once_it_has_been_quiet() {
+    let group = Year::after_stops();
+    let stop_at = group.json("a", "status")["confirmations"][0]["decided_at"].take();
+    let stop_at: Timestamp = serde_json::from_value(stop_at).unwrap();
+    let after =
+        |seconds: u64| Timestamp::from_micros(stop_at.as_micros() + seconds * 1_000_000).unwrap();
+    let row = json!({"timestamp": after(5), "output": 1});
+    fs::write(group.one("a").home.join("log"), format!("{row}\n")).unwrap();
+    group.ok(
+        "a",
+        &format!("record prediction log --subject urn:m:x --now {}", after(6)),
+    );
+
+    for (seconds, outcome) in [(7, "still-running"), (16, "nothing-running")] {
+        let status = group.json("a", &format!("status --now {}", after(seconds)));
+        assert_eq!(status["confirmations"][0]["members"][0]["outcome"], outcome);
+    }
+}
+
+#[test]
+fn a_fast_clock_does_not_put_the_calls_of_a_followed_log_after_the_stop() {
+    let group = super::following::group();
+    for (name, seconds) in [("a", 30), ("b", 60), ("c", 30)] {
+        group.set_clock(name, seconds);
+    }
+    let _model = group.start_model("b");
+    let at = Timestamp::from_micros(system_time().as_micros() + 60_000_000);
+    let row = json!({"timestamp": at, "output": 1});
+    fs::write(group.one("b").home.join("log"), format!("{row}\n")).unwrap();
+    group.ok("b", "record prediction log --subject urn:m:x");
+
+    group.decide("revoke-model urn:m:x", &["a", "c"]);
+    eventually(|| {
+        group.json("b", "status")["confirmations"][0]["members"][1]["outcome"] == "stopped"
+    });
+    let records = group.ok("b", "records find").stdout;
+    let mut records = records
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let found = records.find(|it| it["kind"] == "prediction").unwrap();
+    assert_eq!(found["assessment"], "allowed");
+}
+
+#[test]
 fn a_confirmation_records_a_wrong_clock_so_that_a_prompt_stop_is_no_finding() {
     for ahead in [30, 0, -30] {
         let group = super::following::group();

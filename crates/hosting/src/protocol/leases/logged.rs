@@ -49,7 +49,10 @@ impl Stop {
             let Some(last_call) = calls.last_seen else {
                 continue;
             };
-            if last_call <= accounted_until.saturating_add(TIME_TO_STOP) {
+            let is_late = last_call > accounted_until.saturating_add(TIME_TO_STOP);
+            // In the first seconds, a log that goes on looks like one that has just ended.
+            let may_go_on = last_end.is_none() && now < last_call.saturating_add(TIME_TO_STOP);
+            if !is_late && !may_go_on {
                 continue;
             }
             let lease = Lease {
