@@ -1,7 +1,13 @@
 //! Commands whose work runs under a daemon or scheduler, so that ending the command does not end the work.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
+use std::fs;
+use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
+
+use rustix::process::Pid;
+
+use super::warnings::warn;
 
 /// A program that hands its work to another.
 pub struct Client {
@@ -69,9 +75,7 @@ const CLIENTS: [Client; 8] = [
 const TOPICS: [&str; 4] = ["container", "compose", "model", "job"];
 
 /// Programs that run the command that follows their own options.
-const PREFIXES: [&str; 7] = ["sudo", "env", "exec", "nice", "nohup", "srun", "timeout"];
-
-const SHELLS: [&str; 4] = ["sh", "bash", "dash", "zsh"];
+const PREFIXES: [&str; 6] = ["sudo", "env", "nice", "nohup", "srun", "timeout"];
 
 /// Returns the client that `command` starts, with the words that show it, such as `docker run`.
 pub fn client_of(command: &[OsString]) -> Option<(&'static Client, String)> {
@@ -80,10 +84,6 @@ pub fn client_of(command: &[OsString]) -> Option<(&'static Client, String)> {
     let leading = leading(arguments);
     if PREFIXES.contains(&program) {
         return (0..leading.len()).find_map(|index| client_of(&arguments[index..]));
-    }
-
-    if SHELLS.contains(&program) {
-        return client_of(&last_command(arguments)?);
     }
 
     let client = CLIENTS.iter().find(|it| it.programs.contains(&program))?;
@@ -107,19 +107,28 @@ pub fn works_elsewhere(command: &[OsString]) -> bool {
     command.iter().any(is_srun) || client_of(command).is_some()
 }
 
-/// The words of the last command in the text after a shell's `-c`. Earlier commands only prepare, as when `ssh` fetches
-/// the weights.
-fn last_command(arguments: &[OsString]) -> Option<Vec<OsString>> {
-    let [option, script, ..] = arguments else {
-        return None;
-    };
-    let (option, script) = (option.to_str()?, script.to_str()?.replace("\\\n", " "));
-    if !(option.starts_with('-') && option.ends_with('c')) {
-        return None;
-    }
-    let commands = script.split([';', '\n']).flat_map(|line| line.split("&&"));
-    let last = commands.filter(|it| !it.trim().is_empty()).last()?;
-    Some(last.split_whitespace().map(OsString::from).collect())
+/// Returns a client that is among these processes. No reading of a command line finds one that a script starts.
+pub fn client_among(processes: &[Pid]) -> Option<(&'static Client, String)> {
+    processes.iter().find_map(|process| {
+        let read = |file| fs::read(format!("/proc/{}/{file}", process.as_raw_nonzero())).ok();
+        let (name, line) = (read("comm")?, read("cmdline")?);
+        let name = OsStr::from_bytes(name.trim_ascii_end());
+        // A script has its own name, but its command line begins with its interpreter.
+        let words = line.split(|byte| *byte == 0).map(OsStr::from_bytes);
+        let command = words.skip_while(|word| !Path::new(word).ends_with(name));
+        client_of(&Vec::from_iter(command.map(OsStr::to_owned)))
+    })
+}
+
+/// Tells the operator that a client was ended, and its lease kept.
+pub fn warn_of_ended((client, words): (&Client, String)) {
+    warn(
+        &format!(
+            "`{words}` was ended, but its work may go on in {}",
+            client.place
+        ),
+        "no stop is confirmed until you end that, and clear the lease with `althing leases --clear`",
+    );
 }
 
 /// The arguments up to the first that is certainly a subcommand or program. Without knowing a program's options, any

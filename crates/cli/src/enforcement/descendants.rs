@@ -48,16 +48,21 @@ impl Descendants {
         is_empty(self.leader) && self.related_children().is_empty()
     }
 
-    /// The groups that processes have left the command's own group for.
-    pub fn other_groups(&self) -> Vec<Pid> {
-        let (mut groups, mut unvisited) = (Vec::new(), self.related_children());
+    pub fn processes(&self) -> Vec<Pid> {
+        let (mut found, mut unvisited) = (Vec::new(), self.related_children());
         while let Some(process) = unvisited.pop() {
             let threads = fs::read_dir(format!("/proc/{}/task", process.as_raw_nonzero()));
             for thread in threads.into_iter().flatten().flatten() {
                 unvisited.extend(children_of(&thread.path()));
             }
-            groups.extend(group_of(process));
+            found.push(process);
         }
+        found
+    }
+
+    /// The groups that processes have left the command's own group for.
+    pub fn other_groups(&self) -> Vec<Pid> {
+        let mut groups = Vec::from_iter(self.processes().into_iter().filter_map(group_of));
         // To kill(2), group 1 means every process.
         groups.retain(|it| *it != self.leader && !self.spared.contains(it) && !it.is_init());
         groups

@@ -31,11 +31,10 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::authority::{Authority, TokenArgs};
-use super::clients::client_of;
+use super::clients::{client_of, warn_of_ended};
 use super::lease::TICK;
 use super::process::{Launch, Supervised, not_started};
 use super::signals::{Interrupts, Signals};
-use super::warnings::warn;
 use crate::commands::check::context_of;
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
@@ -171,21 +170,16 @@ fn relay(
     let has_exited = process.poll().is_some_and(|code| code < 128)
         && !process.is_terminated()
         && !process.was_abandoned();
+    let ended_client = client_of(&args.command).filter(|_| !has_exited);
+    let ended_client = ended_client.or_else(|| process.running_client());
     process
         .stop(GRACE)
         .inspect_err(|_| guard.withdraw_terms())?;
-    if let Some((client, words)) = client_of(&args.command)
-        && !has_exited
+    if let Some(client) = ended_client
         && !guard.calls.lock().live().is_empty()
     {
         guard.withdraw_terms();
-        warn(
-            &format!(
-                "`{words}` was ended during a call, which may go on in {}",
-                client.place
-            ),
-            "no stop is confirmed until you end the server there, and clear its lease with `althing leases --clear`",
-        );
+        warn_of_ended(client);
     }
     match &ending {
         Ok(code) => guard.end_leases(&format!("exit code {code}"), false),

@@ -11,7 +11,7 @@ use rustix::process::{
 };
 use rustix::termios::Termios;
 
-use super::clients::works_elsewhere;
+use super::clients::{Client, client_among, works_elsewhere};
 use super::descendants::{Descendants, KILL_TIMEOUT, TICK, adopt_orphans, children};
 use super::signals::{FOR_GROUP, Signals};
 use super::terminal;
@@ -123,6 +123,11 @@ impl<'a> Supervised<'a> {
     /// Returns whether the watchdog has given up on this process and signaled the command.
     pub const fn was_abandoned(&self) -> bool {
         self.was_abandoned
+    }
+
+    /// A client that the command is running. Ending that does not show that its work has ended.
+    pub fn running_client(&self) -> Option<(&'static Client, String)> {
+        client_among(&self.descendants.processes())
     }
 
     /// Returns whether a SIGTERM has been passed on.

@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::authority::{Authority, CheckResult, TokenArgs};
-use super::clients::client_of;
+use super::clients::{client_of, warn_of_ended};
 use super::lease::{self, HUNG, Holder};
 use super::process::{Launch, Leftovers, Supervised, not_started};
 use super::server::server_url;
@@ -419,12 +419,18 @@ impl Wrapper<'_> {
         let decisions = follow(holder, args.beat(), self.signals.waker());
         let ending = self.supervise(&mut process, &decisions, kind);
         let is_terminated = process.is_terminated();
+        let ended_client = process.running_client();
         process
             .stop(args.grace)
             .inspect_err(|_| lease::withdraw_term(self.authority, lease.clone()))?;
         drop(decisions);
         let is_denied = matches!(ending, Ending::Denied(_));
-        lease::end(self.authority, lease, &ending.cause(), is_denied);
+        if let Some(client) = ended_client {
+            lease::withdraw_term(self.authority, lease);
+            warn_of_ended(client);
+        } else {
+            lease::end(self.authority, lease, &ending.cause(), is_denied);
+        }
 
         if let (Some(folder), Some(artifact)) = (&self.folder, &self.artifact) {
             folder.warn_of_added_files(artifact);

@@ -26,7 +26,6 @@ fn a_client_is_refused_before_it_starts() {
         "sudo -u ops docker run vllm",
         "env A=1 /usr/bin/docker run vllm",
         "timeout -s KILL 100 docker run vllm",
-        "bash -lc 'cd /srv && exec docker run vllm 2>&1 | tee log;'",
         "kubectl -n models exec pod -- serve",
         "ssh gpu1 serve",
         "ollama run qwen3",
@@ -54,8 +53,6 @@ fn their_other_commands_and_lookalikes_run() {
         "serve --port 80",
         "env A=1 python agent.py --transport ssh",
         "python docker run",
-        "bash -c 'ssh store cat weights > weights && vllm serve weights'",
-        "bash start.sh docker run",
     ] {
         assert_eq!(attempt(&group, command), (Value::Null, true), "{command}");
     }
@@ -104,5 +101,24 @@ fn a_stop_is_not_confirmed_if_only_the_containers_client_was_ended() {
         // Without a term, the lease never expires.
         assert_eq!(group.terms_ms(), [Value::Null]);
         assert_eq!(outcome(&group), "still-running");
+    }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+fn a_stop_is_not_confirmed_if_it_ends_a_client_that_a_script_has_started() {
+    for (script, expected) in [
+        ("X=1 ./docker run vllm; echo done", "still-running"),
+        ("./docker logs -f vllm; echo done", "stopped"),
+        ("./ssh store cat weights && echo up && sleep 600", "stopped"),
+    ] {
+        let group = Group::granting("authorize-model triage");
+        group.script("docker", "(echo up; exec sleep 600) & wait");
+        group.script("ssh", "true");
+        let wrapper = group.start(&format!("run triage -- sh -c '{script}'"));
+        assert_eq!(wrapper.line(), "up");
+        group.decide("revoke-model triage");
+        assert_eq!(wrapper.exit_code(), Some(3));
+        assert_eq!(outcome(&group), expected, "{script}");
     }
 }
