@@ -131,8 +131,8 @@ def only_the_other_model_answers(client):
     names = names_for_scribe(client) + [f"ollama/{spelling}" for spelling in SPELLINGS]
     for name, (path, body) in product(names, ROUTES):
         response = call(client, name, path, body)
-        # LiteLLM's queue gives every error the status 400.
-        assert response.status_code == (400 if "queue" in path else 403), (name, path, response.text)
+        # The queue of LiteLLM 1.108 gives every error the status 400.
+        assert response.status_code in ((400, 403) if "queue" in path else (403,)), (name, path, response.text)
         assert "may not run" in response.text, (name, path, response.text)
 
     answer = call(client, "ollama/sepsis", "/v1/completions", ENDLESS | {"max_tokens": 4})
