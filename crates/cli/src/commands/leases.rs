@@ -126,9 +126,9 @@ fn advice_on_lost(leases: &[OpenLease]) -> Text {
     let is_log = |lease: &OpenLease| lease.point == Point::Log;
     if leases.iter().any(|it| it.needs_operator() && !is_log(it)) {
         text.warning(
-            "A replica's lost lease ends when that replica reports, so run `althing status` there. Any other \
-             without an expiry needs `althing leases --clear ID`, once you know that it has ended. A stop that a \
-             cleared lease spans can't have a complete receipt.",
+            "A lost lease may still have work running, such as a container whose client was ended. Once you know \
+             that it has ended, run `althing leases --clear ID`. A stop that a cleared lease spans can't have a \
+             complete receipt. If it is a replica's, run `althing status` there instead.",
         );
     }
     if leases.iter().any(is_log) {

@@ -29,7 +29,8 @@ const CLIENTS: [Client; 8] = [
     },
     Client {
         programs: &["docker", "docker-compose", "podman"],
-        subcommands: &["run", "exec", "start", "up"],
+        // The last three keep a script in the foreground after `run --detach`.
+        subcommands: &["run", "exec", "start", "up", "attach", "logs", "wait"],
         place: "a container",
         advice: "make `althing run` the container's entry point, and give it ALTHING_URL and ALTHING_TOKEN",
     },
@@ -127,7 +128,7 @@ pub fn warn_of_ended((client, words): (&Client, String)) {
             "`{words}` was ended, but its work may go on in {}",
             client.place
         ),
-        "no stop is confirmed until you end that, and clear the lease with `althing leases --clear`",
+        "no stop is confirmed until you end that, and run `althing leases --clear ID` with the id from `althing leases`",
     );
 }
 

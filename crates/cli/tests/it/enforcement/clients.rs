@@ -47,7 +47,7 @@ fn their_other_commands_and_lookalikes_run() {
         "systemd-run --user -p MemoryMax=8G --scope serve",
         "kubectl get pods run",
         "kubectl -n models logs exec",
-        "docker logs -f run",
+        "docker build -t run .",
         "ollama serve",
         "ray start --block",
         "serve --port 80",
@@ -109,7 +109,8 @@ fn a_stop_is_not_confirmed_if_only_the_containers_client_was_ended() {
 fn a_stop_is_not_confirmed_if_it_ends_a_client_that_a_script_has_started() {
     for (script, expected) in [
         ("X=1 ./docker run vllm; echo done", "still-running"),
-        ("./docker logs -f vllm; echo done", "stopped"),
+        ("./docker logs -f vllm; echo done", "still-running"),
+        ("./docker pull vllm; echo done", "stopped"),
         ("./ssh store cat weights && echo up && sleep 600", "stopped"),
     ] {
         let group = Group::granting("authorize-model triage");
