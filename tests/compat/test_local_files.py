@@ -191,8 +191,10 @@ def test_denied_starts_are_carried_over(restored):
     host = restored("operator")
     assert host.attempt(f"run {DENIED} --kind model -- /bin/true").returncode == 3
     events = [record for record in host.lines("records export") if record.get("subject") == DENIED]
-    # The stored start has a record of its own, unless the release's last refusal was less than a minute ago.
-    assert sum(json.loads(event["output"])["count"] for event in events[1:]) == 2, events
+    first, *later = (json.loads(record["output"]) for record in events)
+    # The stored start is dated like the one before it, and not like this one.
+    assert [event["count"] for event in later if event["at"] == first["at"]] == [1], events
+    assert later[-1]["count"] == 1 and later[-1]["at"] > first["at"], events
 
 
 def test_a_replica_logs_in_with_its_stored_token(restored):
