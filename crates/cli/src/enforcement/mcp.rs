@@ -179,7 +179,7 @@ fn relay(
         && !guard.calls.lock().live().is_empty()
     {
         guard.withdraw_terms();
-        warn_of_ended(client);
+        warn_of_ended(&client);
     }
     match &ending {
         Ok(code) => guard.end_leases(&format!("exit code {code}"), false),

@@ -11,10 +11,11 @@ use rustix::process::{
 };
 use rustix::termios::Termios;
 
-use super::clients::{Client, client_among, works_elsewhere};
+use super::clients::{ClientCommand, client_among, works_elsewhere};
 use super::descendants::{Descendants, KILL_TIMEOUT, TICK, adopt_orphans, children};
 use super::signals::{FOR_GROUP, Signals};
 use super::terminal;
+use super::warnings::warn;
 use super::watchdog::{Order, Report, Watchdog};
 use crate::error::CliError;
 use crate::exit::ExitReason;
@@ -55,7 +56,8 @@ pub struct Supervised<'a> {
     descendants: Descendants,
     watchdog: Watchdog,
     signals: &'a Signals,
-    works_elsewhere: bool,
+    /// The command needs the terminal, and the wrapper runs in the background without being suspended.
+    awaits_terminal: bool,
     is_terminated: bool,
     was_abandoned: bool,
     /// When the wrapper suspended the command, unless that runs again.
@@ -106,7 +108,7 @@ impl<'a> Supervised<'a> {
             descendants: Descendants::new(leader, unrelated, Some(watchdog.id)),
             watchdog,
             signals,
-            works_elsewhere: works_elsewhere(launch.command),
+            awaits_terminal: false,
             is_terminated: false,
             was_abandoned: false,
             suspended_at: None,
@@ -126,7 +128,7 @@ impl<'a> Supervised<'a> {
     }
 
     /// A client that the command is running. Ending that does not show that its work has ended.
-    pub fn running_client(&self) -> Option<(&'static Client, String)> {
+    pub fn running_client(&self) -> Option<ClientCommand> {
         client_among(&self.descendants.processes())
     }
 
@@ -144,22 +146,22 @@ impl<'a> Supervised<'a> {
         for signal in self.signals.take() {
             self.is_terminated |= signal == Signal::TERM;
             if signal == Signal::TSTP {
-                self.suspend();
+                self.suspend(signal);
             } else if FOR_GROUP.contains(&signal) {
                 self.signal_group(signal);
             } else if self.exit_code.is_none() {
                 let _ = kill_process(self.leader, signal);
             }
         }
-        match suspended_by {
-            Some(Signal::TTIN | Signal::TTOU) if self.lend_terminal() => {
-                self.signal_group(Signal::CONT);
-            }
+        let needs_terminal = matches!(suspended_by, Some(Signal::TTIN | Signal::TTOU));
+        if (needs_terminal || self.awaits_terminal) && self.lend_terminal() {
+            self.awaits_terminal = false;
+            self.signal_group(Signal::CONT);
+        } else if let Some(signal @ (Signal::TTIN | Signal::TTOU | Signal::TSTP)) = suspended_by
             // Without a terminal, no shell would resume the wrapper.
-            Some(Signal::TTIN | Signal::TTOU | Signal::TSTP) if terminal::open().is_some() => {
-                self.suspend()
-            }
-            _ => {}
+            && terminal::open().is_some()
+        {
+            self.suspend(signal);
         }
         self.exit_code
     }
@@ -192,16 +194,32 @@ impl<'a> Supervised<'a> {
     }
 
     /// Suspends the command together with the wrapper, so that it never runs unwatched.
-    fn suspend(&mut self) {
+    fn suspend(&mut self, cause: Signal) {
+        // The lease of a suspended wrapper expires, and the group then takes the work for ended.
+        if works_elsewhere(&self.descendants.processes()) {
+            return self.keep_watching(cause);
+        }
+
         self.suspended_at.get_or_insert_with(Instant::now);
         // A process may start a new session just before it is suspended.
         let mut suspended = Vec::new();
         while self.descendants.signal(&[Signal::STOP], &mut suspended) {}
         terminal::take_from(self.leader);
-        if !self.works_elsewhere {
-            self.watchdog.suspend();
-        }
+        self.watchdog.suspend();
         let _ = kill_process(getpid(), Signal::STOP);
+    }
+
+    fn keep_watching(&mut self, cause: Signal) {
+        if cause == Signal::TSTP {
+            self.signal_group(Signal::CONT);
+            warn(
+                "the command was not suspended",
+                "it has handed work to a scheduler or daemon, which would run on unwatched",
+            );
+        } else {
+            self.awaits_terminal = true;
+            warn("the command waits for the terminal", "run `fg`");
+        }
     }
 
     /// For how long the command has been suspended, if it still is.
@@ -246,7 +264,7 @@ impl<'a> Supervised<'a> {
     /// Ends whatever is left of the command: SIGTERM, then SIGKILL after `grace`.
     pub fn stop(mut self, grace: Duration) -> Result<(), CliError> {
         // The group may have a confirmation that a suspended command has ended, so it must not run again.
-        let has_grace = self.suspended_at.is_none() || self.works_elsewhere;
+        let has_grace = self.suspended_at.is_none();
         let is_gone = has_grace && self.signal_and_wait(Signal::TERM, grace) || {
             // Without permission to signal the command, SIGKILL can't work. Wait only briefly then, so that the error
             // that it is still running is not delayed.

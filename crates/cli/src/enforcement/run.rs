@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 
 use super::authority::{Authority, CheckResult, TokenArgs};
-use super::clients::{client_of, warn_of_ended};
+use super::clients::{ClientCommand, client_of, warn_of_ended};
 use super::lease::{self, HUNG, Holder};
 use super::process::{Launch, Leftovers, Supervised, not_started};
 use super::server::server_url;
@@ -133,11 +133,11 @@ enum Attempt {
 
 /// Runs `althing run`.
 pub fn run(args: &RunArgs, session: &CliSession) -> Result<ExitReason, CliError> {
-    if let Some((client, words)) = client_of(&args.command) {
-        let place = client.place;
+    if let Some(ClientCommand { words, destination }) = client_of(&args.command) {
+        let place = destination.place;
         let message =
             format!("`{words}` hands the work to {place}, where a stop would not reach it");
-        return Err(CliError::usage("run.client", message).hint(client.advice));
+        return Err(CliError::usage("run.client", message).hint(destination.advice));
     }
     // An existing grant may name the shard, and its folder has another digest, so a refusal would be an outage.
     if let Some(shard) = args.artifact.as_deref().and_then(one_shard) {
@@ -427,7 +427,7 @@ impl Wrapper<'_> {
         let is_denied = matches!(ending, Ending::Denied(_));
         if let Some(client) = ended_client {
             lease::withdraw_term(self.authority, lease);
-            warn_of_ended(client);
+            warn_of_ended(&client);
         } else {
             lease::end(self.authority, lease, &ending.cause(), is_denied);
         }

@@ -101,14 +101,29 @@ fn a_command_that_was_stopped_while_suspended_never_runs_again() {
 }
 
 #[test]
-fn ctrl_z_does_not_leave_the_tasks_of_srun_unwatched() {
-    let group = Group::granting("authorize-model triage");
-    let srun = "trap 'trap : TERM; echo cancelled; exit' TERM; (echo up; exec sleep 600) & wait";
-    group.script("srun", srun);
-    let wrapper = group.start("run triage --tolerance 2 --grace 600 -- ./srun serve");
-    assert_eq!(wrapper.line(), "up");
-    wrapper.signal(Signal::TSTP);
-    assert_eq!(wrapper.line(), "cancelled");
+fn ctrl_z_does_not_leave_work_unwatched_that_it_cannot_suspend() {
+    for (command, outcome) in [
+        ("./srun serve", "stopped"),
+        ("sh -c './srun serve; echo done'", "stopped"),
+        ("sh -c './docker run vllm; echo done'", "still-running"),
+    ] {
+        let group = Group::granting("authorize-model triage");
+        let client =
+            "trap 'trap : TERM; echo cancelled; exit' TERM; (echo up; exec sleep 600) & wait";
+        group.script("srun", client);
+        group.script("docker", client);
+        let wrapper = group.start(&format!("run triage --grace 600 -- {command}"));
+        assert_eq!(wrapper.line(), "up");
+        wrapper.signal(Signal::TSTP);
+        wrapper.says("was not suspended");
+
+        group.decide("revoke-model triage");
+        assert_eq!(wrapper.line(), "cancelled");
+        assert_eq!(wrapper.exit_code(), Some(3));
+        let status = group.run("status --json").json();
+        let member = &status["confirmations"][0]["members"][0];
+        assert_eq!(member["outcome"], outcome, "{command}");
+    }
 }
 
 #[test]
