@@ -46,7 +46,7 @@ impl Length {
         Seconds(seconds.saturating_add(self.seconds)).min(LONGEST)
     }
 
-    fn add(&mut self, count: u32, unit: &str) -> Option<()> {
+    fn of_unit(unit: &str) -> Option<Self> {
         // A capital M means months in some tools and minutes in others.
         if unit == "M" {
             return None;
@@ -62,8 +62,12 @@ impl Length {
             "y" | "yr" | "yrs" | "year" | "years" => (12, 0),
             _ => return None,
         };
-        self.months = self.months.checked_add(count.checked_mul(months)?)?;
-        self.seconds = self.seconds.checked_add(u64::from(count) * seconds)?;
+        Some(Self { months, seconds })
+    }
+
+    fn add(&mut self, count: u32, unit: Self) -> Option<()> {
+        self.months = self.months.checked_add(count.checked_mul(unit.months)?)?;
+        self.seconds = self.seconds.checked_add(u64::from(count) * unit.seconds)?;
         Some(())
     }
 }
@@ -129,24 +133,40 @@ fn without_occasion(text: &str) -> &str {
     }
 }
 
+/// Splits a text into numbers, words and dashes, also where no space separates them, as in `1h30m`.
+fn words_of(text: &str) -> impl Iterator<Item = &str> {
+    let is_same_word = |one: &u8, next: &u8| {
+        one.is_ascii_digit() == next.is_ascii_digit() && *one != b'-' && *next != b'-'
+    };
+    let words = text.split_whitespace().flat_map(move |word| {
+        let parts = word.trim_end_matches(',').as_bytes().chunk_by(is_same_word);
+        parts.flat_map(str::from_utf8)
+    });
+    words.filter(|word| !word.eq_ignore_ascii_case("and"))
+}
+
+/// The parts of a sum get smaller, unlike those of "30 days, 90 days". In "1y 6m", the `m` hardly means minutes.
+fn can_follow(last: Seconds, name: &str, unit: Length) -> bool {
+    unit.nominal() < last && !(name == "m" && last >= Seconds::DAY)
+}
+
 fn read_length(text: &str) -> Option<Length> {
     let text = text.trim().trim_end_matches('.');
     let text = without_occasion(after(text, &["for", "in", "up to"]).unwrap_or(text));
     if text.eq_ignore_ascii_case("half a year") {
         return read_length("6 months");
     }
-    if text.starts_with('-') {
-        return None;
-    }
 
-    let words = text.split(|letter: char| letter.is_whitespace() || letter == '-');
-    let words = words.map(|word| word.trim_end_matches(','));
     let mut length = Length::default();
     let mut count: Option<u32> = None;
+    let mut last_unit: Option<Seconds> = None;
     let mut is_complete = false;
-    for word in words.filter(|word| !word.is_empty() && !word.eq_ignore_ascii_case("and")) {
-        let unit = word.trim_start_matches(|letter: char| letter.is_ascii_digit());
-        let digits = &word[..word.len() - unit.len()];
+    for word in words_of(text) {
+        if word == "-" {
+            // After a unit, a dash makes a range.
+            count?;
+            continue;
+        }
         is_complete = false;
 
         if let Some(spelled) = number(word) {
@@ -157,17 +177,18 @@ fn read_length(text: &str) -> Option<Length> {
                 }
                 Some(_) => return None,
             };
-            continue;
-        }
-        if !digits.is_empty() {
+        } else if let Ok(digits) = word.parse() {
             // "3-6 months" is not a length.
-            if count.is_some() {
+            if count.replace(digits).is_some() {
                 return None;
             }
-            count = Some(digits.parse().ok()?);
-        }
-        if !unit.is_empty() {
+        } else {
+            let unit = Length::of_unit(word)?;
+            if last_unit.is_some_and(|last| !can_follow(last, word, unit)) {
+                return None;
+            }
             length.add(count.take()?, unit)?;
+            last_unit = Some(unit.nominal());
             is_complete = true;
         }
     }
@@ -190,6 +211,18 @@ mod tests {
             ("90 minutes", Some(5_400)),
             (" 1 Year ", Some(31_536_000)),
             ("12 months", Some(31_536_000)),
+            ("1h30m", Some(5_400)),
+            ("1d 2h 30m", Some(95_400)),
+            ("1 day and 30 min", Some(88_200)),
+            ("twenty-four hours", Some(86_400)),
+            ("1y 6m", None),
+            ("1d30m", None),
+            ("6m 1y", None),
+            ("6 months - 1 year", None),
+            ("1 year-6 months", None),
+            ("30d-90d", None),
+            ("30 days, 90 days", None),
+            ("+1d", None),
             ("3M", None),
             ("500ms", None),
             ("0s", Some(0)),
