@@ -68,7 +68,7 @@ pub struct NewKeyArgs {
     /// ML-DSA-44, ML-DSA-65 or ML-DSA-87 (FIPS 204).
     #[arg(long, default_value_t = KeyAlgorithm::default())]
     algorithm: KeyAlgorithm,
-    /// Encrypt the key with a passphrase.
+    /// Encrypt the key with a passphrase. --passphrase-file implies this.
     #[arg(long)]
     passphrase: bool,
 }
@@ -81,7 +81,7 @@ pub struct ImportKeyArgs {
     /// An ML-DSA private key: PKCS#8 in PEM form, as `openssl genpkey` writes it. With --signer, the public key:
     /// PEM, DER, Base64 or raw.
     file: PathBuf,
-    /// Encrypt the stored key with a passphrase. [default: the file's passphrase, if it has one]
+    /// Encrypt the stored key with a passphrase. --passphrase-file implies this. [default: the file's passphrase, if it has one]
     #[arg(long)]
     passphrase: bool,
     /// Have this program make the key's signatures.
@@ -260,7 +260,7 @@ fn import(args: &ImportKeyArgs, session: &CliSession, output: &CliOutput) -> Res
         Ok(passphrase.clone())
     })?;
 
-    if args.passphrase {
+    if args.passphrase || passphrase.is_none() && session.has_passphrase_file() {
         passphrase = Some(ask_for_passphrase(session)?);
     }
 
@@ -296,14 +296,14 @@ fn import_with_signer(
 }
 
 fn create(new: &NewKeyArgs, session: &CliSession, output: &CliOutput) -> Result<(), CliError> {
-    let passphrase = new
-        .passphrase
+    let is_encrypted = new.passphrase || session.has_passphrase_file();
+    let passphrase = is_encrypted
         .then(|| ask_for_passphrase(session))
         .transpose()?;
     let passphrase = passphrase.as_ref().map(|text| text.as_str());
     let name = new.name.as_str();
     let export = session.keys().create(name, new.algorithm, passphrase)?;
-    output.report(&KeyReport::new(name, &export, new.passphrase, session));
+    output.report(&KeyReport::new(name, &export, is_encrypted, session));
     Ok(())
 }
 

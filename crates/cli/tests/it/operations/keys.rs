@@ -90,3 +90,26 @@ fn a_key_is_imported_from_a_file_saved_on_windows() {
     );
     place.run("key import ada saved.pem").exits(1);
 }
+
+#[test]
+fn a_passphrase_file_encrypts_a_new_or_imported_key() {
+    let place = Place::empty();
+    place.file("phrase", "correct horse\n");
+    assert_eq!(place.json("key new plain")["encrypted"], false);
+    for line in [
+        "new one",
+        &format!("import two {KEYS}/plain.pem --keys other"),
+    ] {
+        let created = place.json(&format!("key {line} --passphrase-file phrase"));
+        let file = format!(
+            "{}/{}.pem",
+            created["directory"].as_str().unwrap(),
+            created["name"].as_str().unwrap()
+        );
+        assert!(
+            fs::read_to_string(place.path(&file))
+                .unwrap()
+                .contains("ENCRYPTED")
+        );
+    }
+}
