@@ -7,7 +7,7 @@ mod term;
 
 pub use althing::internal::length::Length;
 pub use althing::internal::typed::DateColumn;
-pub use mailbox::{Mailbox, mailbox};
+pub use mailbox::{Mailbox, mailbox, owner_name};
 pub use term::{Term, duration, length, review_date, term};
 
 use std::time::Duration;

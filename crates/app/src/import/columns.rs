@@ -155,7 +155,8 @@ impl Field {
             Self::Status => (
                 "status",
                 "Status",
-                "status stageofdevelopment developmentstage devstage stage lifecycle",
+                "status stageofdevelopment developmentstage devstage stage lifecycle lifecyclestage \
+                 lifecyclephase lifecyclestatus",
             ),
             Self::ReviewDate => (
                 "review-date",

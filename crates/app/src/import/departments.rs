@@ -8,7 +8,7 @@ use super::history::History;
 use super::row::Row;
 use super::stage::Stage;
 use althing::Subject;
-use althing_views::input::mailbox;
+use althing_views::input::owner_name;
 use althing_views::model::facts::SystemFacts;
 use althing_views::model::subjects::slug;
 use althing_views::model::system_uses::is_same_name;
@@ -56,9 +56,16 @@ impl Departments {
         let uses = history.known.uses(row.kind, &row.subject);
         // Earlier imports left the mail address in the owner's name. If the ledger has this owner in that form, use the
         // same text, so that it does not count as a different owner.
-        let mut owners = uses.all().iter().map(|known| &known.facts.owner);
-        if let Some(owner) = owners.find(|owner| mailbox(owner).label() == row.facts.owner) {
-            row.facts.owner.clone_from(owner);
+        let approved = uses.all().iter().map(|known| known.facts.owner.clone());
+        let votes = history
+            .state
+            .proposals
+            .described_about(row.subject.as_str());
+        let proposed = votes.map(|vote| SystemFacts::of(&vote.content.parameters).owner);
+        let mut owners = approved.chain(proposed).filter(|owner| owner.contains('@'));
+        if let Some(owner) = owners.find(|owner| is_same_name(&owner_name(owner), &row.facts.owner))
+        {
+            row.facts.owner = owner;
         }
 
         let identity = history.identity(&row);

@@ -44,7 +44,7 @@ pub(super) enum Outcome {
 
 /// What the group has done about each system so far.
 pub(super) struct History<'a> {
-    state: &'a State,
+    pub(super) state: &'a State,
     settled: SettledState<'a>,
     now: Timestamp,
     /// Every spelling under which a system was proposed.

@@ -125,9 +125,10 @@ impl Row {
             )
         };
         let owner = cell(Field::Owner);
-        let owner = input::mailbox(&owner);
         let mail = cell(Field::OwnerMail);
-        let address = input::mailbox(&mail).address.or(owner.address);
+        let address = input::mailbox(&mail)
+            .address
+            .or(input::mailbox(&owner).address);
         let unread_mail = (address.is_none() && !mail.is_empty()).then(|| mail.clone());
 
         let review = cell(Field::ReviewDate);
@@ -136,7 +137,7 @@ impl Row {
 
         let facts = SystemFacts {
             name: cell(Field::Name),
-            owner: owner.label().to_owned(),
+            owner: input::owner_name(&owner),
             purpose: cell(Field::Purpose),
             risk: cell(Field::Risk).to_lowercase(),
             conditions: String::new(),

@@ -16,9 +16,20 @@ impl Stage {
         out of use|archived|cancelled|canceled|buiten gebruik|außer betrieb";
     const PLANNED: &str = "planned|planning|pre deployment|in development|development|under development|initiated|\
         acquisition|implementation and assessment|proposed|idea|in ontwikkeling|geplant|in entwicklung";
-    const REFUSED: &str = "rejected|denied|refused|not approved|revoked|withdrawn|suspended";
+    const REFUSED: &str =
+        "rejected|denied|refused|not approved|revoked|withdrawn|suspended|paused|on hold";
     const IN_USE: &str = "in use|active|deployed|live|production|in production|operational|in operation|\
         operation and maintenance|running|pilot|approved|pending|in gebruik|in betrieb";
+    /// Parts of the headings under which such a refusal is about the system.
+    const STATUS_WORDS: [&str; 7] = [
+        "status",
+        "state",
+        "stage",
+        "phase",
+        "lifecycle",
+        "approv",
+        "decision",
+    ];
     /// The headings under which a no means that a system is not in use. Under "Pilot" or "Approved", it does not.
     const ASKS_USE: &str = "in use|use|used|active|deployed|live|in production|operational|in operation|running|\
         in gebruik|in betrieb";
@@ -86,7 +97,7 @@ impl Stage {
         };
         let is_refusal = || Self::REFUSED.split('|').any(|phrase| phrase == words(cell));
         if Self::named(cell) == Some(Self::Retired)
-            || cell.len() < 20 && is_refusal() && has_any(&["status", "approv", "decision"])
+            || cell.len() < 20 && is_refusal() && has_any(&Self::STATUS_WORDS)
         {
             return Some(cell);
         }

@@ -10,7 +10,7 @@ use super::stage::Stage;
 const SYSTEM_HEADINGS: &str =
     "systemstatus aisystemstatus toolstatus aitoolstatus modelstatus aimodelstatus";
 
-/// A column with a planned or retired system, or with "status" in its heading.
+/// A column with a planned or retired system, or with a heading such as "DPIA status".
 struct Candidate {
     column: usize,
     /// It has recognized values, under a heading such as "System Status".
@@ -62,7 +62,11 @@ fn candidate(
         .iter()
         .filter(|stage| **stage != Stage::InUse)
         .count();
-    if out_of_use == 0 && !heading.contains("status") {
+    // A stage may as well be a disease's, or a phase a clinical trial's.
+    let is_stage = ["stage", "phase", "lifecycle"]
+        .iter()
+        .any(|word| heading.contains(word));
+    if out_of_use == 0 && !heading.contains("status") && (!is_stage || recognized.is_empty()) {
         return None;
     }
 

@@ -8,7 +8,7 @@ use althing::rules::statements::Founder;
 use althing::values::label::Prose;
 use althing::{Decision, Founding, KeyStore, Ledger, Timestamp};
 use althing_hosting::Node;
-use althing_hosting::internal::EnforcementPoints;
+use althing_hosting::internal::{EnforcementPoints, Plans};
 
 use crate::harness::{KEYS, LEDGER, Place, STATE};
 
@@ -41,6 +41,19 @@ pub fn approve(place: &Place, proposal: &str, voters: &[&str]) {
         node.vote(&mut key, proposal, Decision::Approve, Prose::default())
             .unwrap();
     }
+}
+
+/// Has `ada` propose a model with free-form parameters, as an earlier release may have.
+pub fn propose_with(place: &Place, model: &str, parameters: serde_json::Value) {
+    let mut draft = althing::Proposal::authorize_model(model)
+        .title(model)
+        .build()
+        .unwrap();
+    draft.parameters = serde_json::from_value(parameters).unwrap();
+    let key = KeyStore::new(place.path(KEYS)).signer("ada").unwrap();
+    let node = open(place, place.tick());
+    let proposed = Plans::of(&node).propose_only(&key, draft, |_| Ok(()));
+    proposed.unwrap();
 }
 
 fn open(place: &Place, now: Timestamp) -> Arc<Node> {

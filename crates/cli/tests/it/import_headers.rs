@@ -214,3 +214,46 @@ fn a_use_case_is_not_named_after_the_system_that_hosts_it() {
     let text = refusal.stdout + &refusal.stderr;
     assert!(text.says("if the names are under “Use Case”"), "{text}");
 }
+
+#[test]
+fn a_suspended_system_is_not_proposed_whatever_its_stage_is_called() {
+    let place = Place::founded();
+    for (heading, stage) in [
+        ("Lifecycle Stage", "Halted"),
+        ("Phase", "Halted"),
+        ("Current state", "Suspended"),
+    ] {
+        let sheet = format!("Name,Owner,{heading}\nAlpha,Ops,Live\nBeta,Ops,{stage}\n");
+        place.file("list.csv", sheet);
+        place.ok("inventory import list.csv --as ada");
+        let proposals = place.json("proposal list")["proposals"].to_string();
+        assert!(
+            proposals.contains("Alpha") && !proposals.contains("Beta"),
+            "{heading}"
+        );
+    }
+}
+
+#[test]
+fn an_owners_address_is_not_signed_and_one_that_was_still_matches() {
+    let place = Place::founded();
+    let facts = serde_json::json!({"system": {"name": "Gamma", "owner": "eva@old.example"}});
+    crate::history::propose_with(&place, "gamma", facts);
+    place.file(
+        "list.csv",
+        "Name,Owner\nAlpha,info@lab.example\nAlpha,info@ward.example\nBeta,a@lab.example; b@lab.example\nGamma,eva@old.example\n",
+    );
+    for _ in 0..2 {
+        place.ok("inventory import list.csv --as ada");
+        assert_eq!(
+            place.json("proposal list")["proposals"]
+                .as_array()
+                .unwrap()
+                .len(),
+            4
+        );
+    }
+    let read = |path| std::fs::read_to_string(path).unwrap();
+    assert!(!read(place.segment()).contains("@lab") && !read(place.segment()).contains("@ward"));
+    assert!(read(place.path("althing-ledger/drafts.json")).contains("info@ward.example"));
+}

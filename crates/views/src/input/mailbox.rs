@@ -1,5 +1,7 @@
 //! A name with a mail address, as mail programs copy it.
 
+use althing::Digest;
+
 /// The parts of `Dora Nagy <dora@clinic.example>`. Either may be missing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Mailbox<'a> {
@@ -43,6 +45,26 @@ pub fn mailbox(text: &str) -> Mailbox<'_> {
         name: text,
         address: None,
     }
+}
+
+/// The text that a proposal may have for an owner. The ledger can't forget an address, so an owner who has no other name
+/// goes by the part before the `@`, with a few digits of a hash to tell namesakes apart.
+pub fn owner_name(text: &str) -> String {
+    let separators = [' ', ',', ';', '/', '<', '>', '(', ')', '[', ']'];
+    let words = mailbox(text)
+        .label()
+        .split_inclusive(separators)
+        .map(|part| {
+            let word = part.trim_end_matches(separators);
+            match word.split_once('@') {
+                Some((name, host)) if !name.is_empty() && host.contains('.') => {
+                    let hash = Digest::of(word.to_lowercase().as_bytes()).to_string();
+                    format!("{name} #{}{}", &hash[..4], &part[word.len()..])
+                }
+                _ => part.to_owned(),
+            }
+        });
+    words.collect()
 }
 
 /// Splits off the last word, if a separator such as a comma or a dash precedes it.
