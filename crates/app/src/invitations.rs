@@ -84,6 +84,9 @@ pub struct Invitation {
     /// for an operator, and in files from before this was stored.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sponsor: Option<NodeId>,
+    /// The fingerprint of the voting key that the sponsor had then, if that is a member.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sponsor_key: Option<Digest>,
     /// When a secretary's appointment was last confirmed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub confirmed_at: Option<Timestamp>,
@@ -355,6 +358,7 @@ impl<'a> Invitations<'a> {
                 sha256: Digest::of(secret.as_bytes()),
                 secretary,
                 sponsor: self.sponsor,
+                sponsor_key: self.sponsor_key(),
                 confirmed_at: None,
             });
             Ok(())

@@ -196,6 +196,7 @@ impl PendingGroup {
         let invitations = self.seats.into_iter().map(|seat| Invitation {
             secretary: None,
             sponsor: None,
+            sponsor_key: None,
             confirmed_at: None,
             name: seat.name,
             display_name: seat.display_name,

@@ -23,6 +23,7 @@ fn appointee<'a>(
         shown_name: secretary.shown_name(),
         sponsor: source.names.person(sponsor),
         is_sponsor_known: secretary.sponsor.is_some(),
+        has_sponsor_left: source.state.members.present(sponsor).is_none(),
     }
 }
 

@@ -171,6 +171,28 @@ fn a_removal_ends_the_members_invitations_and_asks_about_their_secretaries() {
 }
 
 #[test]
+fn a_new_key_ends_the_invitations_of_the_old_one_only() {
+    let mut group = Group::new();
+    let server = Server::start(&group, "tokens signs");
+    let node = group.keys[2].key.node_id();
+    appoint(&group, &server, Some(node), "sam");
+    let stolen = invite(&group, Some(node), "thief");
+    let other = invite(&group, Some(group.keys[1].key.node_id()), "colleague");
+
+    let ledger = group.ledger.view().unwrap().state.ledger;
+    let keys = Box::new(claim(&new_key(), None, node, ledger).unwrap());
+    group.pass(Action::ReplaceKey { keys });
+    let later = invite(&group, Some(node), "friend");
+    let statuses = [stolen, other, later].map(|link| server.ask("GET", &link, &[], "").status);
+    assert_eq!(statuses, [404, 200, 200]);
+
+    let chair = member(&server, &group, 0);
+    assert!(chair.get("/").text().contains("has got a new key since"));
+    chair.post("/secretaries/keep", "name=sam").is(200);
+    assert!(!chair.get("/").text().contains("has got a new key since"));
+}
+
+#[test]
 fn an_invitee_is_told_that_the_vote_has_failed() {
     let mut group = Group::new();
     let server = Server::start(&group, "tokens signs");

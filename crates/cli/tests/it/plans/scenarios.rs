@@ -58,6 +58,7 @@ impl Site {
                 sha256: Digest::of(b"link"),
                 secretary: None,
                 sponsor: None,
+                sponsor_key: None,
                 confirmed_at: None,
             });
             Ok(())

@@ -14,6 +14,7 @@ pub struct Appointee<'a> {
     pub sponsor: String,
     /// False if the server does not know who made the appointment.
     pub is_sponsor_known: bool,
+    pub has_sponsor_left: bool,
 }
 
 impl Appointee<'_> {
@@ -46,11 +47,15 @@ pub fn warnings(secretaries: &[Appointee<'_>], invitees: Vec<String>) -> Warning
     warnings
 }
 
-/// The question on *Today* about a secretary whose sponsor has left.
+/// The question on *Today* about a secretary whose sponsor has left, or has a new key.
 pub fn question(secretary: &Appointee<'_>) -> Markup {
+    let event = match secretary.has_sponsor_left {
+        true => "has left the board",
+        false => "has got a new key since",
+    };
     let text = html! {
         p { strong { "Does " (parts::said(secretary.shown_name)) " stay as secretary?" } }
-        p { (parts::said(&secretary.appointment())) ", and has left the board. A secretary can read everything on this server." }
+        p { (parts::said(&secretary.appointment())) ", and " (event) ". A secretary can read everything on this server." }
     };
     let buttons = html! {
         div.remedies {
