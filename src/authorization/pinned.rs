@@ -63,7 +63,7 @@ pub struct PinnedHead {
     /// The version that verified all signatures up to it.
     #[serde(default)]
     checked_by: String,
-    /// True as long as the ledger was seen only in copies.
+    /// True as long as the ledger may have been seen only in copies.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     is_from_copy: bool,
 }
@@ -224,7 +224,8 @@ impl PinnedHeads {
     pub fn advance(&self, path: &Path, head: &PinnedHead) -> Result<(), HeadError> {
         let is_copy = Installation::at(path).is_marked_copy();
         advance_file(self.path_file(path), head, is_copy)?;
-        advance_file(self.ledger_file(head.ledger), head, is_copy)
+        // Whoever sends a copy can leave out its marks.
+        advance_file(self.ledger_file(head.ledger), head, true)
     }
 
     /// Removes the heads of a path and of a ledger, and the snapshot, after a deliberate rollback.
@@ -258,6 +259,11 @@ impl PinnedHeads {
     #[must_use]
     pub fn dir(&self) -> &Path {
         &self.dir
+    }
+
+    /// Notes that this user has an installation of a ledger, so that its pin [confers trust](PinnedHead::confers_trust).
+    pub fn trust(&self, head: &PinnedHead) -> Result<(), HeadError> {
+        advance_file(self.ledger_file(head.ledger), head, false)
     }
 
     /// As [`verify`](Self::verify), but a rollback is not an error: this returns the latest pinned head that the ledger

@@ -6,7 +6,7 @@ use super::{CliSession, IntactHistory};
 use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::state_directory::gone;
-use althing::authorization::{HeadError, PinnedHead};
+use althing::authorization::{HeadError, PinnedHead, PinnedHeads};
 use althing::chain::line::Line;
 use althing::chain::lines::{LineEnding, LineReader};
 use althing::internal::side_files::PENDING_STOPS;
@@ -36,11 +36,17 @@ impl CliSession {
 
     /// Pins the head of a ledger that this command has created.
     pub fn pin_created(&self, view: &LedgerView) {
-        let pinned = self
-            .memory
-            .heads()
-            .map(|heads| heads.advance(&self.ledger, &head_of(view)));
-        self.warn_unpinned(pinned.and_then(Result::err));
+        let head = head_of(view);
+        let pin = |heads: PinnedHeads| heads.advance(&self.ledger, &head).and(heads.trust(&head));
+        self.warn_unpinned(self.memory.heads().and_then(|heads| pin(heads).err()));
+    }
+
+    /// A new state directory knows nothing of the founding or joining, but the member's key shows it.
+    pub(super) fn trust_own_group(&self, view: &LedgerView) {
+        let is_trusted = self.memory.trusts(view.state.ledger).unwrap_or(true);
+        if !is_trusted && !self.is_copy() && self.is_member_of(&view.state) {
+            self.pin_created(view);
+        }
     }
 
     /// Makes the command's pins durable, after it has printed its answer.

@@ -170,6 +170,9 @@ impl CliSession {
             Err(error) if error.is_mismatch() => return Err(error.into()),
             pinned => self.warn_unpinned(pinned.err()),
         }
+        if let Some(view) = node.ledger().last_view() {
+            self.trust_own_group(&view);
+        }
         Ok(())
     }
 

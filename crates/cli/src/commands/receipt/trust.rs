@@ -126,6 +126,9 @@ fn own_group(ledger: LedgerId, session: &CliSession) -> Result<Option<KnownGroup
     else {
         return Ok(None);
     };
+    if !session.memory().trusts(ledger)? {
+        return Ok(None);
+    }
     // A receipt has to work while the ledger is gone or damaged.
     let Ok(view) = LedgerView::open_checked(dir, &MlDsaVerifier, pinned.checked()) else {
         return Ok(None);

@@ -266,8 +266,21 @@ fn reading_a_copy_confers_no_trust_in_its_receipts() {
             .as_auditor("one", &format!("{line} --ledger river"))
             .exits(0);
     }
+    // Without its marks, a copy looks like an installation.
+    copy_dir(
+        &group.place.path("river/ledger"),
+        &group.place.path("bare/ledger"),
+    );
+    for line in ["verify", "status"] {
+        group.as_auditor("one", &format!("{line} --ledger bare"));
+    }
+    // A member's key shows that the group is their own, even to a new state directory.
+    for line in ["status", "receipt show receipt.json"] {
+        group.place.ok(&format!("{line} --state new-state"));
+    }
     for line in [
         "receipt show receipt.json",
+        "receipt show receipt.json --ledger bare",
         "receipt show receipt.json --ledger river",
     ] {
         let refused = group.as_auditor("one", &format!("{line} --json"));
