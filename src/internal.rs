@@ -23,7 +23,7 @@ pub mod batches {
 }
 
 pub mod citations {
-    pub use crate::plan::citations::{Citation, TOO_LONG};
+    pub use crate::plan::citations::{CREDENTIAL, Citation, TOO_LONG};
 }
 
 pub mod closing {
@@ -186,12 +186,15 @@ pub mod records {
     pub use crate::records::import::repeats::Route;
     pub use crate::records::import::times::Offsets;
     pub use crate::records::log::coverage::{LogIdentity, LogRow};
+    pub use crate::records::log::deletion::despite_pruning;
     pub use crate::records::log::export::export_chain;
     pub use crate::records::log::findings::{Finding, FoundCalls};
     pub use crate::records::log::proof::prove;
     pub use crate::records::log::retraction::Retracted;
-    pub use crate::records::log::spool::{spooled_leases, spooled_requests};
+    pub use crate::records::log::spool::{spooled_files, spooled_leases, spooled_requests};
     pub use crate::records::log::verifying::ReviewOptions;
+    pub use crate::records::privacy::context::{person_in, without_persons};
+    pub use crate::records::privacy::persons::{FORGOTTEN, is_same_person};
     pub use crate::records::usage::assessment::lifetime::Overrun;
     pub use crate::records::usage::covering::CoveringGrant;
     pub use crate::records::usage::processes::VersionProcesses;

@@ -14,6 +14,10 @@ const MAX_BYTES: usize = 16 << 10;
 pub const TOO_LONG: &str =
     "the citations take more than 16 KiB: cite fewer files, or shorten their links";
 
+/// Why a link that [has a credential](Citation::has_credential) is refused.
+pub const CREDENTIAL: &str = "the link has a password, token or signature, which the ledger would keep for good: give a \
+                              link without one";
+
 /// A file that a proposal cites. Althing stores its hash, never its contents.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "schemars", derive(schemars::JsonSchema))]
@@ -41,6 +45,30 @@ impl Citation {
         if !citations.is_empty() {
             parameters.insert(CITATIONS.to_owned(), json!(citations));
         }
+    }
+
+    /// Whether its link has a login, or is presigned.
+    #[must_use]
+    pub fn has_credential(&self) -> bool {
+        const NAMES: [&str; 6] = ["sig", "apikey", "api_key", "authkey", "tempauth", "jwt"];
+        const ENDINGS: [&str; 5] = ["signature", "credential", "token", "password", "secret"];
+
+        let link = self.link.to_ascii_lowercase();
+        let (address, query) = link.split_once(['?', '#']).unwrap_or((&link, ""));
+        let (scheme, rest) = address.split_once("://").unwrap_or_default();
+        let authority = rest.split('/').next().unwrap_or_default();
+        // Elsewhere a name alone is no secret, as in `ssh://git@host` or `abfss://container@account`.
+        let has_login = authority
+            .rsplit_once('@')
+            .is_some_and(|(login, _)| login.contains(':') || scheme.starts_with("http"));
+
+        let pairs = query
+            .split(['&', '?', '#'])
+            .filter_map(|pair| pair.split_once('='));
+        let mut names = pairs.map(|(name, _)| name);
+        has_login
+            || names
+                .any(|name| NAMES.contains(&name) || ENDINGS.iter().any(|end| name.ends_with(end)))
     }
 
     /// Whether a proposal has room for these citations.

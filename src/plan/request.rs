@@ -245,6 +245,9 @@ impl GrantRequest {
         if !Citation::fit(&self.citations) {
             return Err(RequestError::Malformed(citations::TOO_LONG));
         }
+        if self.citations.iter().any(Citation::has_credential) {
+            return Err(RequestError::Malformed(citations::CREDENTIAL));
+        }
         Citation::add_to_parameters(&self.citations, &mut parameters);
 
         let title = self.title.clone().or(default_title);

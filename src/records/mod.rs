@@ -21,7 +21,7 @@ mod error;
 pub(crate) mod import;
 pub(crate) mod log;
 mod predictions;
-mod privacy;
+pub(crate) mod privacy;
 pub(crate) mod usage;
 
 use std::collections::BTreeMap;

@@ -57,6 +57,13 @@ impl Timestamp {
         }
     }
 
+    /// The instant `micros` later, or earlier if that is negative, within the range of timestamps.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn shifted(self, micros: i64) -> Self {
+        Self::from_micros(self.0.saturating_add_signed(micros)).unwrap_or(Self::MAX)
+    }
+
     /// The next microsecond, capped at [`MAX`](Self::MAX).
     #[must_use]
     pub const fn next(self) -> Self {

@@ -37,3 +37,14 @@ pub fn verify_records(dir: &Path, state: &State, session: &CliSession) -> Result
         }
     }
 }
+
+/// Warns of persons whose keys are missing from a ledger directory, and returns their number.
+pub fn count_lost_keys(dir: &Path, session: &CliSession) -> Result<u64, RecordsError> {
+    let lost = RecordLog::at(dir).count_lost_keys()?;
+    if lost > 0 {
+        session.warn(&format!(
+            "the keys of {lost} of the persons are missing, so their records can't be read; an earlier backup may have them"
+        ));
+    }
+    Ok(lost)
+}

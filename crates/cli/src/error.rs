@@ -346,7 +346,7 @@ impl From<RecordsError> for CliError {
             RecordsError::Person(_) => Self::new(ExitReason::Failure, code, text)
                 .hint("check the disk, and the permissions of the records' files"),
             RecordsError::NoPersons(_) => Self::new(ExitReason::NoAuthority, code, text)
-                .hint("copy them from the directory where the records were written before"),
+                .hint("copy them from the latest backup, or from the directory where the records were written before"),
             _ => Self::new(ExitReason::Failure, code, text),
         }
     }

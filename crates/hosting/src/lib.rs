@@ -101,6 +101,7 @@ pub mod internal {
     pub use crate::store::installation::roster::ReplicaId;
     pub use crate::store::leases::{RENEWAL, leases_of_token, note_revoked_token};
     pub use crate::store::place::{check_room, is_node_running, link_node_keys};
+    pub use crate::store::spool::forget_spooled;
     pub use crate::transport::cluster::{ClusterStatus, RECORD_STATE};
     pub use crate::transport::connection::{ClusterStart, Connection, Connector};
     pub use crate::transport::connection::{NO_PASSWORD, without_password};

@@ -15,5 +15,6 @@ pub(crate) mod listed_replicas;
 pub(crate) mod place;
 pub(crate) mod queue;
 pub(crate) mod record_tail;
+pub(crate) mod spool;
 pub(crate) mod statements;
 pub(crate) mod use_lists;

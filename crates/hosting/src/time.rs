@@ -14,9 +14,7 @@ use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-pub(crate) use crate::protocol::clocks::{
-    TOLERANCE, agree, difference, from_seconds, seconds, shifted,
-};
+pub(crate) use crate::protocol::clocks::{TOLERANCE, agree, difference, from_seconds, seconds};
 
 /// Shows other processes that this one is still running.
 pub(crate) fn touch(file: &File) -> io::Result<()> {
@@ -66,7 +64,7 @@ impl ClockSetting {
         });
         let awake = Duration::try_from(clock_gettime(ClockId::Monotonic)).unwrap_or_default();
         Self {
-            origin: shifted(system_time(), -(awake.as_micros() as i64)),
+            origin: system_time().shifted(-(awake.as_micros() as i64)),
             boot: *BOOT,
         }
     }

@@ -56,19 +56,19 @@ pub(crate) struct Checker {
 }
 
 impl Checker {
-    pub(crate) fn new(importer: &Importer) -> Result<Self> {
-        let (options, now) = (Arc::clone(&importer.options), importer.ledger.now());
+    pub(crate) fn new(importer: &Importer, options: &Arc<LogOptions>) -> Result<Self> {
+        let (options, now) = (Arc::clone(options), importer.ledger.now());
         let state = importer.ledger.state().map_err(RecordsError::Ledger)?;
         let authorizer = importer.ledger.authorizer_or_last().ok();
         let inspect = move |lines: &[u8]| {
             let Some(authorizer) = &authorizer else {
                 return options.inspect(lines, &state, now);
             };
-            // Judging the calls is slower, but only a dry run shows whether an unhealthy authorizer or an assumed time
-            // zone affects them. A refused file can be imported later.
+            // Judging the calls is slower, but only a dry run shows whether an unhealthy authorizer, an assumed time
+            // zone or a missing time affects them. A refused file can be imported later.
             if authorizer.health().problem().is_none() {
                 let report = options.inspect(lines, &state, now);
-                if report.assumed_utc() == 0 {
+                if report.assumed_utc() + report.counts().undated == 0 {
                     return report;
                 }
             }
@@ -79,7 +79,10 @@ impl Checker {
 
     /// Creates a checker that also judges the calls and totals their verdicts.
     pub(crate) fn judging(importer: &Importer) -> Result<Self> {
-        let (options, authorizer) = (Arc::clone(&importer.options), importer.ledger.authorizer());
+        let (options, authorizer) = (
+            Arc::clone(&importer.file_options),
+            importer.ledger.authorizer(),
+        );
         let authorizer = authorizer.map_err(|error| RecordsError::Ledger(error.into()))?;
         Ok(Self::with(
             Arc::new(move |lines| options.dry_run(lines, &authorizer)),

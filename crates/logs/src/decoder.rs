@@ -31,6 +31,8 @@ pub(crate) struct Notes {
     pub(crate) unreadable: u64,
     /// The last skipped row, if the log is a table.
     pub(crate) unreadable_row: Option<SkippedRow>,
+    /// Some of the skipped rows are UTF-8 in a log of UTF-16.
+    pub(crate) is_mixed: bool,
     /// Rows do not correspond to lines.
     pub(crate) is_reshaped: bool,
 }
@@ -245,6 +247,10 @@ impl Decoder {
                 self.rows.found = found;
                 self.rows.push(text, Flow::More, sink)
             })?;
+        if self.text.utf8_lines() > 0 && self.rows.tolerance == Tolerance::Strict {
+            let message = "the log is UTF-16, but has lines in UTF-8; move those to a file of their own, or pass --lenient to skip them";
+            return Err(LogError::new(codes::RECORD_ENCODING, message));
+        }
         if flow == Flow::More {
             Ok(())
         } else {
@@ -266,6 +272,8 @@ impl Decoder {
         Notes {
             is_reshaped: notes.is_reshaped || !self.text.is_plain() || !self.format().is_live(),
             doubled: self.rows.traces.doubled,
+            unreadable: notes.unreadable + self.text.utf8_lines(),
+            is_mixed: self.text.utf8_lines() > 0,
             ..notes
         }
     }

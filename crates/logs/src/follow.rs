@@ -389,7 +389,7 @@ impl Follower<'_> {
         let position = source.name.clone();
         let (mut reader, mut queue) = (
             FileReader::new(log, self.importer),
-            Queue::new(self.importer, Some(source)),
+            Queue::new(self.importer, &self.importer.options, Some(source)),
         );
         reader.decoder.expect_continuation();
 

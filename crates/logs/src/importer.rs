@@ -134,6 +134,8 @@ pub struct Importer {
     pub(crate) ledger: Ledger,
     pub(crate) records: Records,
     pub(crate) options: Arc<LogOptions>,
+    /// The same, for a file that is not followed.
+    pub(crate) file_options: Arc<LogOptions>,
     pub(crate) format: Format,
     pub(crate) is_lenient: bool,
     pub(crate) is_repeated: bool,
@@ -159,10 +161,12 @@ impl Importer {
     /// # Errors
     /// [`LogError`] if the record writer cannot be started.
     pub fn new(ledger: &Ledger, options: impl Into<Arc<LogOptions>>) -> Result<Self> {
+        let options = Arc::unwrap_or_clone(options.into()).imported();
         Ok(Self {
             ledger: ledger.clone(),
             records: Records::open(ledger)?,
-            options: Arc::new(Arc::unwrap_or_clone(options.into()).imported()),
+            file_options: Arc::new(options.clone().finished()),
+            options: Arc::new(options),
             format: Format::Auto,
             is_lenient: false,
             is_repeated: false,
@@ -338,7 +342,10 @@ impl Importer {
         if path == Path::new("-") || !path.metadata()?.is_file() {
             return Ok(None);
         }
-        let checker = self.is_strict().then(|| Checker::new(self)).transpose()?;
+        let checker = self
+            .is_strict()
+            .then(|| Checker::new(self, &self.file_options))
+            .transpose()?;
         let (report, _, length) = self.read_through(path, checker)?;
         let counts = report.counts();
         let is_identified = counts.recorded > 0 && report.unidentified() == 0;
@@ -414,7 +421,7 @@ impl Importer {
 
         let (mut reader, mut queue, mut last) = (
             FileReader::new(log, self),
-            Queue::new(self, Some(source)),
+            Queue::new(self, &self.file_options, Some(source)),
             Vec::new(),
         );
         let mut read_all = || {

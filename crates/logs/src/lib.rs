@@ -26,6 +26,7 @@ mod follow;
 mod history;
 mod importer;
 mod lines;
+mod mixed;
 mod preview;
 mod queue;
 mod row;

@@ -32,8 +32,9 @@ struct Submitted {
 
 pub(crate) struct Queue<'a> {
     importer: &'a Importer,
+    pub(crate) given: &'a Arc<LogOptions>,
     source: Option<Source>,
-    /// The options for this input, from the first submission on.
+    /// The given options with this input's index of repeats, from the first submission on.
     options: Option<Arc<LogOptions>>,
     /// The last rows that an earlier import has recorded, as lines.
     recorded: Vec<u8>,
@@ -48,9 +49,14 @@ pub(crate) struct Queue<'a> {
 }
 
 impl<'a> Queue<'a> {
-    pub(crate) fn new(importer: &'a Importer, source: Option<Source>) -> Self {
+    pub(crate) fn new(
+        importer: &'a Importer,
+        options: &'a Arc<LogOptions>,
+        source: Option<Source>,
+    ) -> Self {
         Self {
             importer,
+            given: options,
             source,
             options: None,
             recorded: Vec::new(),
@@ -148,10 +154,10 @@ impl<'a> Queue<'a> {
 
         let Importer {
             ledger,
-            options,
             is_repeated,
             ..
         } = self.importer;
+        let options = self.given;
 
         // Check only at the start of a file, so that a resumed follower doesn't stop at a row without a subject.
         if (self.source.as_ref()).is_none_or(|source| source.first_wanted() == 0) {

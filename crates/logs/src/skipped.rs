@@ -60,6 +60,10 @@ pub(crate) fn no_row_fits(notes: Notes) -> LogError {
 /// Says why the last row was skipped.
 fn cause(notes: Notes) -> String {
     match notes.unreadable_row {
+        _ if notes.is_mixed => {
+            "the log is UTF-16, but has lines in UTF-8; import those from a file of their own"
+                .to_owned()
+        }
         Some(row) if row.is_too_wide => format!(
             "line {} has more cells than the header has columns. If the log has gained a column, have it start a new \
              file, and import the wider rows from a file with the new header; otherwise quote cells that contain the delimiter",

@@ -32,9 +32,17 @@ const SPOOL_BYTES: usize = 8 << 20;
 
 impl Importer {
     pub(crate) fn stream(&self, input: impl AsFd, report: &mut ImportReport) -> Result {
+        let is_redirected = File::from(input.as_fd().try_clone_to_owned()?)
+            .metadata()?
+            .is_file();
+        let options = if is_redirected {
+            &self.file_options
+        } else {
+            &self.options
+        };
         let (mut decoder, mut queue) = (
             Decoder::new(&self.options, self.format, Origin::Stream),
-            Queue::new(self, None),
+            Queue::new(self, options, None),
         );
         decoder.set_tolerance(self.tolerance());
 
@@ -85,7 +93,7 @@ impl Importer {
         queue: &mut Queue<'_>,
     ) -> Result {
         self.check_redirected(input)?;
-        let mut checker = Checker::new(self)?;
+        let mut checker = Checker::new(self, queue.given)?;
         let mut spool = BufWriter::new(tempfile::spooled_tempfile(SPOOL_BYTES));
         let (mut chunk, mut flow, mut rows) = (vec![0; CHUNK_BYTES], Flow::More, 0_u64);
         let (mut first_input, mut stopped_at, mut is_spooling, mut has_warned) =

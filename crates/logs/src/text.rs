@@ -12,6 +12,7 @@ use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
 use flate2::write::MultiGzDecoder;
 
 use crate::codes;
+use crate::mixed::Utf8Lines;
 use crate::{LogError, Result};
 
 /// Beyond this size, gzip input may expand by at most `MAX_RATIO`.
@@ -82,6 +83,8 @@ impl Text {
                 line: 1,
                 bad_byte: None,
                 as_utf8: (encoding != UTF_8).then(Utf8Check::default),
+                is_at_start: true,
+                utf8_lines: None,
             },
         }
     }
@@ -102,6 +105,11 @@ impl Text {
             encoding.name()
         );
         Err(LogError::new(codes::RECORD_ENCODING, message))
+    }
+
+    /// The number of lines of UTF-8 that were left out of a log of UTF-16.
+    pub(crate) fn utf8_lines(&self) -> u64 {
+        self.letters.utf8_lines.as_ref().map_or(0, |it| it.count)
     }
 
     /// Returns whether the input is neither gzip nor UTF-16, so that its lines are the lines of the decoded text.
@@ -164,6 +172,8 @@ struct Letters {
     bad_byte: Option<BadByte>,
     /// Present while input in another named encoding is also valid UTF-8.
     as_utf8: Option<Utf8Check>,
+    is_at_start: bool,
+    utf8_lines: Option<Utf8Lines>,
 }
 
 #[derive(Default)]
@@ -196,6 +206,13 @@ impl Utf8Check {
 impl Letters {
     fn push(&mut self, input: &[u8], is_last: bool, next: Next<'_>) -> Result {
         self.as_utf8 = self.as_utf8.take().and_then(|check| check.then(input));
+        if !input.is_empty() && take(&mut self.is_at_start) {
+            let marked = Encoding::for_bom(input).map(|(encoding, _)| encoding);
+            self.utf8_lines = Utf8Lines::among(marked.unwrap_or(self.decoder.encoding()));
+        }
+        let kept = (self.utf8_lines.as_mut()).map(|lines| lines.take_out(input, is_last));
+        let input = kept.as_deref().unwrap_or(input);
+
         // Valid UTF-8 needs no copy, unless the decoder holds the start of a character or of a byte order mark.
         let is_between_letters = self.decoder.latin1_byte_compatible_up_to(&[]).is_some();
         let text = if self.decoder.encoding() == UTF_8

@@ -111,6 +111,24 @@ pub(crate) fn has_text(value: &str) -> bool {
     }
 }
 
+/// Returns whether a JSON string is a table's way to write a truth value, a fraction or a list of numbers. A row keeps
+/// those as strings, because saved positions hash it. Digits alone may be an id or a phone number.
+pub(crate) fn is_quoted_figure(value: &str) -> bool {
+    let Some(text) = value.strip_prefix('"').and_then(|it| it.strip_suffix('"')) else {
+        return false;
+    };
+    if text.starts_with('[') {
+        return !text.contains('"') && serde_json::from_str::<IgnoredAny>(text).is_ok();
+    }
+    let is_fraction = || {
+        let has_mark = ["e-", "e+", "E-", "E+", ".", ","].map(|mark| text.contains(mark));
+        has_mark.contains(&true) && text.replacen(',', ".", 1).parse::<f64>().is_ok()
+    };
+    text.eq_ignore_ascii_case("true")
+        || text.eq_ignore_ascii_case("false")
+        || text.starts_with(|first: char| first == '-' || first.is_ascii_digit()) && is_fraction()
+}
+
 fn has_nested_text(value: &str) -> bool {
     let mut bytes = value.bytes();
     while bytes.any(|byte| byte == b'"') {
@@ -134,6 +152,17 @@ fn has_nested_text(value: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_figure_in_quotes_is_not_text_but_an_id_is() {
+        let is_figure = |text| is_quoted_figure(&format!("\"{text}\""));
+        for text in "9.1e-05|1E+07|-1,5e-3|5.000|True|FALSE|[0.1, 0.9]".split('|') {
+            assert!(is_figure(text), "{text}");
+        }
+        for text in r#"007|4711|123e4567|10.0.0.1|1.2.1980|inf|Truely|[\"a\"]|[Anna]"#.split('|') {
+            assert!(!is_figure(text), "{text}");
+        }
+    }
 
     #[test]
     fn only_values_with_a_string_or_lines_of_text_are_hashed() {

@@ -114,6 +114,29 @@ impl<'a> Intervals<'a> {
         }
     }
 
+    /// Leaves a call without a time unjudged if its verdict has changed since a grant first covered it.
+    pub(crate) fn check_undated(
+        &mut self,
+        row: &mut Row<'_>,
+        question: &CallQuestion,
+        report: &mut LogReport,
+    ) {
+        let CallQuestion { keys, values } = question;
+        let (context, _) = keys.merge(self.given, values, false);
+        let covering = keys.grants.iter();
+        let covering = covering.filter(|grant| grant.terms.scope.admits(&context));
+        let starts =
+            covering.filter_map(|grant| grant.terms.not_before.max(Some(grant.granted_at)));
+        let now = self.authorizer.now();
+        if let Some(first) = starts.min()
+            && self.changes(row.kind, question, first.min(now), now)
+        {
+            let why = "the row has no time, and such calls have been both allowed and denied";
+            let advice = "add a field `time`, or name the row's own with --time; for calls that are happening now, use --follow or a pipe";
+            row.doubt(UncertainPart::Subject, Problem::Time, why, advice, report);
+        }
+    }
+
     fn changes(
         &mut self,
         kind: RecordKind,

@@ -85,6 +85,8 @@ pub struct LogOptions {
     pub(crate) takes_all_calls: bool,
     /// The rows come from a file or a pipe, so one without a time may be of any age.
     pub(crate) is_imported: bool,
+    /// The rows come from a finished file, so their calls are not happening now, and a refusal loses nothing.
+    pub(crate) is_finished: bool,
     /// The rows come from a table or a document, so they are not a program's report of its own call.
     pub(crate) is_export: bool,
     /// The index that recognizes the already recorded calls of one file or stream.
@@ -121,6 +123,7 @@ impl LogOptions {
             times: TimeReader::default(),
             takes_all_calls: false,
             is_imported: false,
+            is_finished: false,
             repeats: None,
             is_export: false,
             skips_duplicates: false,
@@ -437,6 +440,12 @@ impl LogOptions {
     #[must_use]
     pub const fn imported(mut self) -> Self {
         self.is_imported = true;
+        self
+    }
+
+    #[must_use]
+    pub const fn finished(mut self) -> Self {
+        self.is_finished = true;
         self
     }
 

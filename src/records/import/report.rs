@@ -57,6 +57,13 @@ pub(crate) enum Problem {
     Readable,
     /// Text is hashed in a row that has no known field for the output.
     HashedOutput,
+    /// The same in a finished file of predictions, in a row that has no number either.
+    NothingKept,
+    /// Text is hashed beside the output.
+    Hashed,
+    DroppedOutput {
+        can_refuse: bool,
+    },
     Forgotten,
     Unavailable,
     /// The answer in a row is disregarded.
@@ -87,7 +94,9 @@ impl Problem {
             Self::Orphan => "record.missing-parent",
             Self::NoPerson => "record.not-erasable",
             Self::Readable => "record.readable",
-            Self::HashedOutput => "record.hashed-output",
+            Self::HashedOutput | Self::NothingKept => "record.hashed-output",
+            Self::Hashed => "record.hashed",
+            Self::DroppedOutput { .. } => "record.dropped-output",
             Self::Forgotten => "record.forgotten",
             Self::Unavailable => "record.unavailable",
             Self::Answer => "record.answer",
@@ -311,13 +320,16 @@ impl LogReport {
             | Problem::Unavailable
             | Problem::NoSubject => true,
             Problem::Stray => self.counts.undated < self.counts.recorded,
-            Problem::MissingField | Problem::UnusedOption | Problem::NoPerson => {
-                is_complete && warning.rows >= self.counts.recorded
-            }
+            Problem::MissingField
+            | Problem::UnusedOption
+            | Problem::NoPerson
+            | Problem::NothingKept => is_complete && warning.rows >= self.counts.recorded,
             Problem::AbsentAmount => is_complete,
+            Problem::DroppedOutput { can_refuse } => *can_refuse,
             Problem::Readable
             | Problem::Encoding
             | Problem::HashedOutput
+            | Problem::Hashed
             | Problem::CoarseTime
             | Problem::AssumedZone
             | Problem::Unmatched

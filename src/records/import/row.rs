@@ -6,7 +6,9 @@ pub(super) mod time;
 use std::borrow::Cow;
 
 use super::calls::{Call, RowType};
-use super::hashed_text::{line_without_text, without_echoes, without_text};
+use super::hashed_text::{
+    has_text, is_quoted_figure, line_without_text, without_echoes, without_text,
+};
 use super::layout::{Hit, Shape};
 use super::log_line::{LoggedField, is_nested_deeper, unquoted};
 use super::mapping::rules::Rules;
@@ -281,8 +283,12 @@ impl<'a> Row<'a> {
         })
     }
 
-    fn is_hashed(&self, field: usize) -> bool {
+    /// Returns whether a record gets only the hash of a field.
+    fn hides(&self, field: usize) -> bool {
+        let value = self.fields[field].value;
         self.hashed.is_some_and(|hashed| hashed.contains(&field))
+            && has_text(value)
+            && !is_quoted_figure(value)
     }
 
     /// The fields that stay readable as the output, of a row that was not written for Althing.
@@ -295,7 +301,7 @@ impl<'a> Row<'a> {
 
     /// The JSON that a record gets for the `value` of the field at `index`.
     fn stored_value<'v>(&self, index: usize, value: &'v str) -> Cow<'v, str> {
-        if self.is_hashed(index) {
+        if self.hides(index) {
             without_text(value)
         } else if value.starts_with('{') && self.guessed_outputs().contains(&index) {
             without_echoes(value)
@@ -443,6 +449,12 @@ impl<'a> Row<'a> {
         let field = self.fields.get(self.taken[Person as usize]);
         !self.is_option(Person)
             && field.is_some_and(|field| is_named(&field.name, &["user", "user_id"]))
+    }
+
+    /// Gives the row a person, unless it names one itself.
+    pub(crate) fn add_person(&mut self, name: &str) {
+        let json = || serde_json::Value::from(name).to_string().into();
+        self.values[Person as usize].get_or_insert_with(json);
     }
 
     /// Leaves the field with the person in the output.

@@ -16,6 +16,7 @@ use super::subjects::{KnownNames, NameStanding};
 use super::times::Precision;
 use super::unmapped_names::{self, UnmappedName};
 use crate::authorization::Authorizer;
+use crate::records::privacy::context::person_in;
 use crate::records::usage::judgement::question;
 use crate::records::{
     EventKind, LogMember, LogOptions, LogReport, RecordEvent, RecordKind, RecordMark,
@@ -487,11 +488,22 @@ impl<'a> ContextReader<'a> {
     ) -> CallQuestion {
         let values = keys.values(self.options, row, self.now, report);
         let question = CallQuestion { keys, values };
-        if row.precision != Precision::EXACT
-            && row.kind.is_judged()
-            && let Some(intervals) = &mut self.intervals
+        if !row.kind.is_judged() {
+            return question;
+        }
+
+        let is_named = |key: &_| question.keys.was_read(key, Timestamp::MAX);
+        if self.options.mapping.is_none()
+            && let Some(person) = person_in(&self.options.context, is_named)
         {
-            intervals.check(row, &question, report);
+            row.add_person(person);
+        }
+        if let Some(intervals) = &mut self.intervals {
+            if row.precision != Precision::EXACT {
+                intervals.check(row, &question, report);
+            } else if row.time.is_none() && self.options.is_finished {
+                intervals.check_undated(row, &question, report);
+            }
         }
         question
     }

@@ -8,7 +8,7 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 
 use super::anchors::AnchorMemory;
-use super::deletion::start_of_rest;
+use super::deletion::{despite_pruning, start_of_rest};
 use super::extent::Extent;
 use super::restores::Restores;
 use super::search::reader;
@@ -188,7 +188,7 @@ impl RecordLog {
         }
 
         // Finding the deletion record reads the whole log, so the result is remembered.
-        match reader(&self.ledger).and_then(|files| start_of_rest(&files)) {
+        match despite_pruning(&self.ledger, || start_of_rest(&reader(&self.ledger)?)) {
             Ok(_) => {
                 AnchorMemory::remember_pruned(&self.ledger, extent.before);
                 Ok(extent.before)

@@ -18,7 +18,7 @@ use crate::ledger::{LedgerError, LedgerView};
 use crate::records::usage::processes::ProcessTally;
 use crate::records::{RecordKind, RecordLog, RecordsError, StoredRecord, UseCounts};
 use crate::rules::state::State;
-use crate::storage::{LedgerFiles, LedgerReader, LockTimeout, OpenError};
+use crate::storage::{LedgerFiles, LedgerReader, LockTimeout, OpenError, files};
 use crate::values::digest::Digest;
 use crate::values::merkle::{MerkleAccumulator, peak_sizes};
 use crate::values::time::Timestamp;
@@ -161,7 +161,35 @@ impl RecordDeletion {
         }
         // The counts must end at a record that stays, or they would match no log.
         let _ = counts.update_and_save(&self.ledger, state, now, true);
-        self.book.delete_files_before(last + 1)
+        self.book.delete_files_before(last + 1)?;
+        // This drops the contexts of the deleted calls.
+        let _ = counts.update_and_save(&self.ledger, state, now, true);
+        Ok(())
+    }
+}
+
+/// Runs `read`, and runs it again if it fails while old records are deleted. Readers take no lock, so a file that they
+/// have listed can be gone when they come to it.
+///
+/// # Errors
+/// Those of `read`.
+pub fn despite_pruning<T, E>(
+    ledger: &Path,
+    mut read: impl FnMut() -> Result<T, E>,
+) -> Result<T, E> {
+    let oldest_file = || {
+        let names = files::list(&files::resolve(&records_dir(ledger)).join("ledger")).ok()?;
+        names
+            .into_iter()
+            .filter(|name| name.ends_with(".jsonl"))
+            .min()
+    };
+    loop {
+        let oldest = oldest_file();
+        let result = read();
+        if result.is_ok() || oldest_file() == oldest {
+            return result;
+        }
     }
 }
 

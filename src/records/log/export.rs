@@ -7,6 +7,7 @@ use std::io::{self, Read as _};
 use std::path::Path;
 
 use super::book::records_dir;
+use super::deletion::despite_pruning;
 use super::disk::{self, DIR_MODE, FILE_MODE, failed};
 use super::search::reader;
 use super::settings::{self, Settings};
@@ -29,10 +30,16 @@ impl RecordLog {
     /// stop.
     pub fn export(&self, target: &Path, last: u64) -> Result<(), RecordsError> {
         let source = files::resolve(&records_dir(&self.ledger));
-        let chain = reader(&self.ledger)?;
         let target = records_dir(&files::resolve(target));
         files::create_dir(&target, DIR_MODE).map_err(failed(&target))?;
-        export_chain(&source, &chain, last, &target).map_err(failed(&target))?;
+        despite_pruning(&self.ledger, || {
+            // An attempt that fails leaves its files behind.
+            let copied = target.join("ledger");
+            for name in files::list(&copied).unwrap_or_default() {
+                files::remove(&copied.join(name)).map_err(failed(&copied))?;
+            }
+            export_chain(&source, &reader(&self.ledger)?, last, &target).map_err(failed(&target))
+        })?;
 
         for name in SIDE_FILES {
             let path = source.join(name);
@@ -64,6 +71,13 @@ pub fn export_chain(
     let last = chain.tip().map_or(last, |tip| tip.head.seq.min(last));
     let source = LedgerFiles::of_dir(source);
     let mut segments = source.segments()?;
+    // If files were pruned since `chain` was opened, its bytes would go under the wrong names.
+    if segments
+        .first()
+        .is_some_and(|it| chain.segment_of(it.first_seq.saturating_sub(1)).is_some())
+    {
+        return Err(io::ErrorKind::NotFound.into());
+    }
     segments.retain(|segment| segment.first_seq <= last);
 
     let mut bytes = chain.reader();

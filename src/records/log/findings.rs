@@ -31,6 +31,8 @@ const ANCHOR_DUE: Seconds = Seconds::days(7);
 pub enum Finding {
     /// A damaged record keeps all later ones out.
     Damaged,
+    /// So does the loss of the file with the persons' keys.
+    KeysMissing,
     /// Anchors of this log that the records don't match. If `has_restore`, a restore accounts for all of them.
     ContradictedAnchors {
         count: u64,
@@ -210,7 +212,7 @@ impl Finding {
 
     const fn rank(&self) -> u8 {
         match self {
-            Self::Damaged => 0,
+            Self::Damaged | Self::KeysMissing => 0,
             Self::ContradictedAnchors { .. } => 1,
             Self::Missing { .. } => 2,
             Self::NotAllowed(_) => 3,

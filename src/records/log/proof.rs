@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use super::deletion::start_of_rest;
+use super::deletion::{despite_pruning, start_of_rest};
 use super::search::reader;
 use crate::chain::lines::LineReader;
 use crate::receipts::file::ReceiptEntry;
@@ -16,6 +16,10 @@ use crate::values::merkle::{InclusionProver, LeafHash};
 /// # Errors
 /// [`RecordsError`] if there is no such record, or the records can't be read.
 pub fn prove(ledger: &Path, seq: u64, size: u64) -> Result<ReceiptEntry, RecordsError> {
+    despite_pruning(ledger, || prove_once(ledger, seq, size))
+}
+
+fn prove_once(ledger: &Path, seq: u64, size: u64) -> Result<ReceiptEntry, RecordsError> {
     let missing = || RecordsError::Missing { seq };
     let files = reader(ledger)?;
     let (tip, deleted) = start_of_rest(&files)?;

@@ -5,6 +5,7 @@ use std::path::PathBuf;
 
 use super::anchors::{self, AnchorMemory};
 use super::book::{RecordBook, check_directory, records_dir};
+use super::deletion::despite_pruning;
 use super::naming;
 use super::restores::Restores;
 use super::settings::Settings;
@@ -248,7 +249,7 @@ impl RecordLog {
     /// # Errors
     /// [`RecordsError`] if the keys or the records cannot be read.
     pub fn check_keys(&self, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
-        restored::check(&self.ledger, wait)
+        despite_pruning(&self.ledger, || restored::check(&self.ledger, wait))
     }
 
     /// Destroys a person's keys, then records the erasure with a copy of its tombstones, but not the name or the
@@ -306,7 +307,8 @@ impl RecordLog {
     ) -> Result<RecordAudit, VerifyLogError> {
         let earlier = anchors::earlier(options.ledger.unwrap_or(&self.ledger), state)?;
         let mut restores = Restores::load(&self.ledger)?;
-        let mut audit = match verify_chain(&self.ledger, state, &earlier, options) {
+        let verify = || verify_chain(&self.ledger, state, &earlier, options);
+        let mut audit = match despite_pruning(&self.ledger, verify) {
             Err(none @ RecordsError::None(_)) => {
                 // The owners' records may be on another machine, but those that were anchored from here are gone.
                 let expected = self.expected_anchors(state, &[], name, &[])?;
@@ -371,6 +373,20 @@ impl RecordLog {
     #[must_use]
     pub fn is_damaged(&self) -> bool {
         super::search::reader(&self.ledger).is_ok_and(|files| files.refusal().is_some())
+    }
+
+    /// Returns whether the file of the persons' keys is missing or truncated, so that nothing can be recorded.
+    #[must_use]
+    pub fn lacks_key_file(&self) -> bool {
+        let keys = PersonKeys::open(&self.ledger, false);
+        matches!(keys, Err(RecordsError::NoPersons(_)))
+            && !self.is_export()
+            && super::search::reader(&self.ledger).is_ok()
+    }
+
+    /// Counts the persons whose keys are missing, although they were not forgotten. It fails if the whole file is.
+    pub fn count_lost_keys(&self) -> Result<u64, RecordsError> {
+        despite_pruning(&self.ledger, || restored::count_lost_keys(&self.ledger))
     }
 
     /// Returns the members that were named, or else the only member that the group has ever had.

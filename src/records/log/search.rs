@@ -8,6 +8,7 @@ use memchr::memmem::Finder;
 use serde_json::json;
 
 use super::book::records_dir;
+use super::deletion::despite_pruning;
 use crate::chain::lines::LineReader;
 use crate::records::import::log_line::short;
 use crate::records::import::spelling;
@@ -69,19 +70,23 @@ impl RecordQuery {
         persons: &[Digest],
         mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        let files = match reader(ledger) {
-            Err(RecordsError::None(_)) => return Ok(()),
-            files => files?,
-        };
+        let mut last_seen = 0;
+        despite_pruning(ledger, || {
+            let files = match reader(ledger) {
+                Err(RecordsError::None(_)) => return Ok(()),
+                files => files?,
+            };
 
-        let wanted = WantedFields::of(self, persons, &files)?;
-        scan(&files, has_any(&wanted.needles()), |record| {
-            let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
-                && self.until.is_none_or(|it| record.happened_at < it);
-            if is_in_time && wanted.are_in(record) {
-                see(record)?;
-            }
-            Ok(())
+            let wanted = WantedFields::of(self, persons, &files)?;
+            scan(&files, has_any(&wanted.needles()), |record| {
+                let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
+                    && self.until.is_none_or(|it| record.happened_at < it);
+                if is_in_time && record.line.seq > last_seen && wanted.are_in(record) {
+                    see(record)?;
+                    last_seen = record.line.seq;
+                }
+                Ok(())
+            })
         })
     }
 }
@@ -93,18 +98,20 @@ impl RecordLog {
     /// # Errors
     /// [`RecordsError`] if the records can't be read.
     pub fn clock_offsets(&self) -> Result<ClockOffsets, RecordsError> {
-        let mut offsets = ClockOffsets::default();
-        let files = match reader(&self.ledger) {
-            Err(RecordsError::None(_)) => return Ok(offsets),
-            files => files?,
-        };
-        scan::<RecordsError>(&files, has_any(&["clock_ahead_ms"]), |record| {
-            if let Some(event) = record.event() {
-                offsets.count(&event);
-            }
-            Ok(())
-        })?;
-        Ok(offsets)
+        despite_pruning(&self.ledger, || {
+            let mut offsets = ClockOffsets::default();
+            let files = match reader(&self.ledger) {
+                Err(RecordsError::None(_)) => return Ok(offsets),
+                files => files?,
+            };
+            scan::<RecordsError>(&files, has_any(&["clock_ahead_ms"]), |record| {
+                if let Some(event) = record.event() {
+                    offsets.count(&event);
+                }
+                Ok(())
+            })?;
+            Ok(offsets)
+        })
     }
 }
 

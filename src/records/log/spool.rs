@@ -59,6 +59,15 @@ pub fn spooled_leases(state_directory: &Path, ledger: &Path) -> Vec<String> {
     }))
 }
 
+/// The files of all queues, except those of calls that are still running.
+pub fn spooled_files(state_directory: &Path, ledger: &Path) -> impl Iterator<Item = PathBuf> {
+    let queues = ["waiting", "refused", "leases"].into_iter();
+    let files = queues.flat_map(|queue| complete_files(state_directory, ledger, queue));
+    files
+        .map(|(_, path)| path)
+        .filter(|path| !is_reserved(path))
+}
+
 /// One queue of every spool that may be meant for `ledger`. A URL doesn't say which ledger it serves, so its spool always
 /// counts.
 fn complete_files(

@@ -103,6 +103,9 @@ pub struct RecordAudit {
     pub(crate) matched: Vec<RecordsAnchor>,
     /// The anchors of this log that the records don't match, and that no restore accounts for.
     pub(crate) contradicted: Vec<RecordsAnchor>,
+    /// The number of calls in that period that are dated by their recording.
+    #[doc(hidden)]
+    pub undated: u64,
     /// Empty unless [`ReviewOptions::counts_versions`] is set.
     #[doc(hidden)]
     pub versions: Vec<VersionUse>,
@@ -330,6 +333,7 @@ fn verify_once(
             .findings(period, basis.state, basis.clock_offsets),
         withdrawn: Vec::from_iter(counts.withdrawn.iter().map(Tally::calls)),
         newer_calls: counts.newer,
+        undated: counts.undated,
         last_entry_at: basis.state.now,
         matched: Vec::new(),
         contradicted: Vec::new(),
@@ -349,6 +353,7 @@ struct Counts {
     /// What each retraction has withdrawn.
     withdrawn: Vec<Tally>,
     newer: u64,
+    undated: u64,
     denials: DenialTally,
     versions: VersionTally,
     processes: ProcessTally,
@@ -364,6 +369,7 @@ impl Counts {
             tally: Tally::default(),
             withdrawn: vec![Tally::default(); basis.retractions.len()],
             newer: 0,
+            undated: 0,
             denials: DenialTally::default(),
             versions: VersionTally::default(),
             processes: ProcessTally::default(),
@@ -388,6 +394,7 @@ impl Counts {
             return self.tally.count(record, Outcome::Retracted);
         }
         self.newer += u64::from(record.happened_at > basis.state.now);
+        self.undated += u64::from(record.has(RecordMark::Undated));
         let is_denial = record.reason.is_some_and(|it| it != CheckReason::Granted);
         self.denied += u64::from(is_denial && !record.has(RecordMark::Unjudged));
         self.tally.count(record, assessed.outcome);
@@ -412,6 +419,7 @@ impl Counts {
         self.denied += other.denied;
         self.late += other.late;
         self.newer += other.newer;
+        self.undated += other.undated;
         self.tally.add(other.tally);
         self.denials.add(other.denials);
         self.versions.add(other.versions);

@@ -115,7 +115,7 @@ pub(super) fn is_conflict(record: &OpenedRecord<'_>, retry: &Prediction) -> bool
     }
 
     let shown = record.context().without(&[VERSION]);
-    if record.is_erased() {
+    if record.is_unreadable() {
         // The context that no grant names is erased too.
         return shown
             .keys()

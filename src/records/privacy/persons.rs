@@ -19,6 +19,15 @@ use crate::storage::files;
 use crate::values::digest::Digest;
 use crate::values::time::{Seconds, Timestamp};
 
+/// Stands for a forgotten person in a row that has yet to arrive, so that the row and its follow-ups are erased.
+pub const FORGOTTEN: &str = "(forgotten)";
+
+/// Returns whether two names are spellings of one person.
+#[must_use]
+pub fn is_same_person(one: &str, other: &str) -> bool {
+    spelling::canonical(one) == spelling::canonical(other)
+}
+
 /// Returns the pseudonym that a person has in the records beside a ledger, if any.
 ///
 /// # Errors
@@ -139,8 +148,11 @@ impl PersonKeys {
 
     /// Returns whether the key in a slot was destroyed on purpose.
     pub(crate) fn was_destroyed(&self, slot: u64) -> Result<bool, SecretError> {
-        Ok(slot == PersonKey::NO_SLOT
-            || self.is_overwritten(slot)?
+        if slot == PersonKey::NO_SLOT || self.is_overwritten(slot)? {
+            return Ok(true);
+        }
+        let stored = self.file.read_slot(slot)?;
+        Ok(stored.is_some_and(|(tag, _)| self.is_restored(&tag))
             || self.tombstones.iter().any(|stone| stone.slot == slot))
     }
 
@@ -150,6 +162,9 @@ impl PersonKeys {
 
     /// Returns whether a person was forgotten at or after a time.
     pub(crate) fn is_forgotten_since(&self, person: &str, time: Timestamp) -> bool {
+        if person == FORGOTTEN {
+            return true;
+        }
         if self.tombstones.is_empty() {
             return false;
         }

@@ -6,7 +6,7 @@ use std::path::Path;
 use memchr::memmem::Finder;
 
 use super::erasures::{Erasure, recover};
-use super::persons::PersonKeys;
+use super::persons::{PersonKey, PersonKeys};
 use super::sealing::slot_of;
 use super::tombstones::Tombstone;
 use crate::chain::lines::LineReader;
@@ -24,17 +24,16 @@ const PERSON_FIELD: &str = r#""person":""#;
 const SHOWN: usize = 20;
 
 pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, RecordsError> {
-    // Read the records first. A key is written before its records, so every key that they use is then in the file.
     let settings = Settings::stored(ledger)?.map_or_else(|| Settings::unless_lost(ledger), Ok)?;
-    let KeyUses { slots, events } = KeyUses::read(ledger, &settings)?;
     let mut keys = match PersonKeys::open(ledger, false) {
-        Err(RecordsError::NoPersons(_)) if !slots.is_empty() => {
+        Err(RecordsError::NoPersons(_)) if settings.has_erasable => {
             let finding = "the person keys are missing, so no erasable content can be read; unless this is an auditor's \
                            copy, restore `records/persons`";
             return Ok(vec![finding.to_owned()]);
         }
         keys => keys?,
     };
+    let KeyUses { lost, events } = KeyUses::read(ledger, &settings)?;
 
     let erasures = Vec::from_iter(events.iter().map(|event| Erasure::read(event, &keys)));
     let mut findings = Vec::new();
@@ -71,8 +70,24 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
         settings.last_erasure,
     )?);
     findings.extend(undone_erasures(ledger, &mut keys, &erasures)?);
-    findings.extend(lost_keys(&keys, slots)?);
+    if !lost.is_empty() {
+        findings.push(format!(
+            "the person keys are older than the records, so the content of {} of the persons is unreadable \
+             although they were not forgotten. A newer backup of `records/persons` brings them back, but lacks the \
+             keys of persons who were first recorded since the restore, so export those persons first",
+            lost.len()
+        ));
+    }
     Ok(findings)
+}
+
+/// Counts the persons whose keys are missing, although they were not forgotten.
+pub(crate) fn count_lost_keys(ledger: &Path) -> Result<u64, RecordsError> {
+    let settings = Settings::stored(ledger)?.map_or_else(|| Settings::of_records(ledger), Ok)?;
+    if settings.is_export {
+        return Ok(0);
+    }
+    Ok(KeyUses::read(ledger, &settings)?.lost.len() as u64)
 }
 
 /// Finds signs of erasures that have left no tombstone anywhere.
@@ -164,31 +179,6 @@ fn undone_erasures(
     }))
 }
 
-/// Finds keys that records use, and that are missing although their persons were not forgotten.
-fn lost_keys(
-    keys: &PersonKeys,
-    slots: BTreeSet<(u64, Option<Digest>)>,
-) -> Result<Option<String>, RecordsError> {
-    let mut lost = BTreeSet::new();
-    for (slot, person) in slots {
-        // After a restore, another person may have been given the same slot.
-        let is_present = (keys.key_in(slot)?)
-            .is_some_and(|key| person.is_none_or(|person| person == key.pseudonym()));
-        if !is_present && !keys.was_destroyed(slot)? {
-            lost.insert(slot);
-        }
-    }
-
-    Ok((!lost.is_empty()).then(|| {
-        format!(
-            "the person keys are older than the records, so the content of {} of the persons is unreadable \
-             although they were not forgotten. A newer backup of `records/persons` brings them back, but lacks the \
-             keys of persons who were first recorded since the restore, so export those persons first",
-            lost.len()
-        )
-    }))
-}
-
 fn some_of(times: &BTreeSet<Timestamp>) -> String {
     let shown = Vec::from_iter(times.iter().take(SHOWN).map(ToString::to_string)).join(", ");
     match times.len().saturating_sub(SHOWN) {
@@ -204,8 +194,8 @@ fn person_of(record: &StoredRecord<'_>) -> Option<Digest> {
 /// What the records say about the keys.
 #[derive(Default)]
 struct KeyUses {
-    /// The key slots of erasable records, each with the pseudonym that its key must have.
-    slots: BTreeSet<(u64, Option<Digest>)>,
+    /// The slots of the keys that records use, and that are missing although their persons were not forgotten.
+    lost: BTreeSet<u64>,
     /// The events of the erasures.
     events: Vec<RecordEvent>,
 }
@@ -218,18 +208,29 @@ impl KeyUses {
         }
 
         let may_matter = has_any(&[RecordMark::Erasable.name(), EventKind::Erased.name()]);
+        // A key is written before its records, so in this order the file has every key that the records use.
         let files = reader(ledger)?;
+        let keys = PersonKeys::open(ledger, false)?;
         let mut lines = LineReader::new(files.reader());
         while let Some(raw) = lines.next_line()? {
             let record = may_matter(raw.bytes).then(|| StoredRecord::unhashed(raw.bytes));
             let Some(record) = record.flatten() else {
                 continue;
             };
-            if let Some(slot) = slot_of(&record) {
-                uses.slots.insert((slot, person_of(&record)));
+            if let Some(slot) = slot_of(&record)
+                && !uses.lost.contains(&slot)
+                && is_lost(&keys, slot, person_of(&record))?
+            {
+                uses.lost.insert(slot);
             }
             uses.events.extend(Erasure::event_of(&record));
         }
         Ok(uses)
     }
+}
+
+fn is_lost(keys: &PersonKeys, slot: u64, person: Option<Digest>) -> Result<bool, RecordsError> {
+    // After a restore, another person may have been given the same slot.
+    let is_own = |key: PersonKey| person.is_none_or(|person| person == key.pseudonym());
+    Ok(!keys.key_in(slot)?.is_some_and(is_own) && !keys.was_destroyed(slot)?)
 }

@@ -106,8 +106,7 @@ impl RecordKey {
         };
         Some(OpenedRecord {
             stored: *record,
-            content: Some(content),
-            is_exported: false,
+            content: Ok(content),
         })
     }
 }
@@ -204,9 +203,18 @@ impl Sealer {
 #[derive(Debug, Clone)]
 pub struct OpenedRecord<'a> {
     stored: StoredRecord<'a>,
-    content: Option<Plaintext>,
-    /// The keys are elsewhere, so it is unknown whether encrypted content was erased.
-    is_exported: bool,
+    content: Result<Plaintext, Unopened>,
+}
+
+/// Why a record has no decrypted content.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Unopened {
+    NotEncrypted,
+    Erased,
+    /// The key file lacks the key, although nobody has destroyed it. A backup may have it.
+    KeyMissing,
+    /// The keys are elsewhere, so it is unknown whether the content was erased.
+    Exported,
 }
 
 #[derive(Debug, Clone)]
@@ -221,25 +229,34 @@ impl<'a> OpenedRecord<'a> {
         stored: &StoredRecord<'a>,
         persons: Option<&PersonKeys>,
     ) -> Result<Self, RecordsError> {
-        if let (Some((slot, salt)), Some(persons)) = (locator(stored), persons)
-            && let Some(person) = persons.key_in(slot)?
+        let (Some((slot, salt)), Some(persons)) = (locator(stored), persons) else {
+            return Ok(Self::unopened(stored, Unopened::Erased));
+        };
+        if let Some(person) = persons.key_in(slot)?
             && let Some(opened) = RecordKey::of(&person, &salt).open(stored)
         {
             return Ok(opened);
         }
-        Ok(Self {
-            stored: *stored,
-            content: None,
-            is_exported: false,
+        Ok(match persons.was_destroyed(slot)? {
+            true => Self::unopened(stored, Unopened::Erased),
+            false => Self::unopened(stored, Unopened::KeyMissing),
         })
     }
 
     /// A record in an auditor's copy.
     pub(crate) const fn without_keys(stored: &StoredRecord<'a>) -> Self {
+        Self::unopened(stored, Unopened::Exported)
+    }
+
+    const fn unopened(stored: &StoredRecord<'a>, why: Unopened) -> Self {
+        let is_encrypted = stored.has(RecordMark::Erasable);
         Self {
             stored: *stored,
-            content: None,
-            is_exported: true,
+            content: Err(if is_encrypted {
+                why
+            } else {
+                Unopened::NotEncrypted
+            }),
         }
     }
 
@@ -249,25 +266,31 @@ impl<'a> OpenedRecord<'a> {
         &self.stored
     }
 
-    /// Returns whether the content is encrypted under a key that no longer exists here.
+    /// Returns whether the content is encrypted under a key that was destroyed, or the record is in an auditor's copy.
     #[must_use]
     pub const fn is_erased(&self) -> bool {
-        self.content.is_none() && self.stored.has(RecordMark::Erasable)
+        matches!(self.content, Err(Unopened::Erased | Unopened::Exported))
+    }
+
+    /// Returns whether the content can't be read here, because it is erased or its key is missing.
+    #[must_use]
+    pub const fn is_unreadable(&self) -> bool {
+        !matches!(self.content, Ok(_) | Err(Unopened::NotEncrypted))
     }
 
     /// Returns the key that discloses this record and no other.
     #[must_use]
     pub fn key(&self) -> Option<&RecordKey> {
-        self.content.as_ref().map(|content| &content.key)
+        Some(&self.content.as_ref().ok()?.key)
     }
 
-    /// Returns the output, which is empty if it was erased.
+    /// Returns the output, which is empty if it is [unreadable](Self::is_unreadable).
     #[must_use]
     pub fn output(&self) -> Cow<'_, str> {
         match &self.content {
-            Some(content) => Cow::Borrowed(&content.output),
-            None if self.is_erased() => Cow::Borrowed(""),
-            None => self.stored.output(),
+            Ok(content) => Cow::Borrowed(&content.output),
+            Err(Unopened::NotEncrypted) => self.stored.output(),
+            Err(_) => Cow::Borrowed(""),
         }
     }
 
@@ -282,7 +305,7 @@ impl<'a> OpenedRecord<'a> {
 
     /// Returns a field that was moved into the ciphertext.
     pub(crate) fn sealed_field(&self, name: &str) -> Option<&str> {
-        self.content.as_ref()?.fields.get(name)?.as_str()
+        self.content.as_ref().ok()?.fields.get(name)?.as_str()
     }
 
     /// Returns whether the call had this output. If that was too long to keep, its hash decides.
@@ -295,7 +318,7 @@ impl<'a> OpenedRecord<'a> {
 
     /// Returns the encrypted keys of the context, as a JSON object.
     pub(crate) fn hidden_context(&self) -> Option<&Value> {
-        self.content.as_ref()?.fields.get("context")
+        self.content.as_ref().ok()?.fields.get("context")
     }
 
     /// Returns the context, with its encrypted keys unless those were erased.
@@ -335,7 +358,7 @@ impl<'a> OpenedRecord<'a> {
     }
 
     /// Returns [`StoredRecord::to_json`] with the decrypted content, or with `"erased": true`. In an auditor's copy,
-    /// that field is `"encrypted"`.
+    /// that field is `"encrypted"`, and for a key that is lost, `"key_missing"`.
     #[must_use]
     pub fn to_json(&self) -> String {
         let stored = self.stored.to_json();
@@ -345,12 +368,13 @@ impl<'a> OpenedRecord<'a> {
 
         let mut fields: IndexMap<&str, Value> = serde_json::from_str(&stored).unwrap_or_default();
         fields.insert("output", self.output().into());
-        let unreadable = if self.is_exported {
-            "encrypted"
-        } else {
-            "erased"
+        let unreadable = match self.content {
+            Ok(_) | Err(Unopened::NotEncrypted) => None,
+            Err(Unopened::Erased) => Some("erased"),
+            Err(Unopened::KeyMissing) => Some("key_missing"),
+            Err(Unopened::Exported) => Some("encrypted"),
         };
-        fields.extend(self.is_erased().then_some((unreadable, true.into())));
+        fields.extend(unreadable.map(|field| (field, true.into())));
 
         // Encrypted fields only add to the record; they cannot replace its verdict or context.
         for (name, hidden) in self.content.iter().flat_map(|content| &content.fields) {

@@ -69,12 +69,12 @@ pub(crate) struct WrongClock {
 impl WrongClock {
     /// What the host's clock showed when this one showed `local`.
     pub(crate) fn host_time(self, local: Timestamp) -> Timestamp {
-        shifted(local, self.ahead.saturating_neg())
+        local.shifted(self.ahead.saturating_neg())
     }
 
     /// The earliest time on this clock that may be after the stop, by either clock.
     pub(crate) fn since(self) -> Timestamp {
-        self.stop_at.min(shifted(self.stop_at, self.ahead))
+        self.stop_at.min(self.stop_at.shifted(self.ahead))
     }
 
     /// When a record's call or start happened by the host's clock, if this measurement covers it.
@@ -93,8 +93,4 @@ impl WrongClock {
         let is_covered = covered.contains(&local);
         is_covered.then(|| self.host_time(local))
     }
-}
-
-fn shifted(time: Timestamp, micros: i64) -> Timestamp {
-    Timestamp::from_micros(time.as_micros().saturating_add_signed(micros)).unwrap_or(Timestamp::MAX)
 }

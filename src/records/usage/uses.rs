@@ -23,6 +23,7 @@ use crate::chain::line::{Line, MAX_LINE_BYTES};
 use crate::records::import::log_line::unquoted;
 use crate::records::log::book::records_dir;
 use crate::records::log::completeness::Omissions;
+use crate::records::log::deletion::despite_pruning;
 use crate::records::{
     Enforcement, EventKind, Finding, RecordEvent, RecordKind, RecordMark, Retraction, StoredRecord,
 };
@@ -190,6 +191,16 @@ impl UseCounts {
         now: Timestamp,
         must_save: bool,
     ) -> io::Result<()> {
+        despite_pruning(ledger, || self.update_once(ledger, state, now, must_save))
+    }
+
+    fn update_once(
+        &mut self,
+        ledger: &Path,
+        state: Option<&State>,
+        now: Timestamp,
+        must_save: bool,
+    ) -> io::Result<()> {
         let files = LedgerFiles::of_dir(&records_dir(ledger));
         let segments = match files.segments() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
@@ -220,6 +231,7 @@ impl UseCounts {
             assessed = self.assess_from(first, &files, state)?;
         }
         self.drop_days_before(first_day);
+        self.corrections.drop_contexts_before(first);
         self.processes
             .keep_recent(first_day, state, &self.clock_offsets);
 

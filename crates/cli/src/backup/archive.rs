@@ -10,7 +10,7 @@
 
 use std::cell::Cell;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, Read, Seek as _, SeekFrom, Write};
 use std::path::{Component, Path, PathBuf};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -36,6 +36,9 @@ const SUMS: &str = "SHA256SUMS";
 /// The size limit for the header, and for the tar metadata between two files. Both are read into memory.
 const MAX_METADATA_BYTES: u64 = 1 << 20;
 
+/// The smallest hole that a file system makes.
+const BLOCK_BYTES: usize = 4 << 10;
+
 /// The contents of `backup.json`, the archive's first entry.
 #[derive(Serialize, Deserialize)]
 pub struct BackupHeader {
@@ -44,6 +47,9 @@ pub struct BackupHeader {
     pub created_at: Timestamp,
     /// True if the ledger directory is the local data of a database.
     pub is_database: bool,
+    /// The number of persons whose keys it lacks, although they were not forgotten.
+    #[serde(default)]
+    pub lost_keys: u64,
 }
 
 impl BackupHeader {
@@ -53,6 +59,7 @@ impl BackupHeader {
             ledger,
             created_at,
             is_database,
+            lost_keys: 0,
         }
     }
 
@@ -84,9 +91,10 @@ pub struct Item {
 pub enum EntryContent {
     Directory,
     Bytes(Zeroizing<Vec<u8>>),
-    /// The first bytes of a file that is only ever appended to.
+    /// The first `length` bytes of a long file. Only `head` is from the time of the snapshot.
     Start {
         path: PathBuf,
+        head: Zeroizing<Vec<u8>>,
         length: u64,
     },
 }
@@ -112,9 +120,10 @@ pub fn write(output: impl Write, header: &BackupHeader, items: &[Item]) -> io::R
                     .append_data(&mut entry, &item.name, io::empty())?;
             }
             EntryContent::Bytes(bytes) => writer.add_bytes(&item.name, item.mode, bytes)?,
-            EntryContent::Start { path, length } => {
-                let file = files::open(path).map_err(|_| changed(&item.name))?;
-                writer.add(&item.name, item.mode, *length, file)?;
+            EntryContent::Start { path, head, length } => {
+                let mut rest = files::open(path).map_err(|_| changed(&item.name))?;
+                rest.seek(SeekFrom::Start(head.len() as u64))?;
+                writer.add(&item.name, item.mode, *length, head.chain(rest))?;
             }
         }
     }
@@ -239,8 +248,8 @@ pub fn read(input: impl Read, target: Option<&Path>) -> Result<Verified, CliErro
     }
 }
 
-/// Reads the ledger's id from the header, which is not verified yet, and returns it with the whole input.
-pub fn peek(mut input: impl Read) -> Result<(LedgerId, impl Read), CliError> {
+/// Reads the header, which is not verified yet, and returns it with the whole input.
+pub fn peek(mut input: impl Read) -> Result<(BackupHeader, impl Read), CliError> {
     const START_BYTES: usize = 64 << 10;
     // Growing the buffer would leave copies of secrets behind.
     let mut start = Zeroizing::new(Vec::with_capacity(2 * START_BYTES));
@@ -256,7 +265,7 @@ pub fn peek(mut input: impl Read) -> Result<(LedgerId, impl Read), CliError> {
         .map_err(damaged)?;
     let header = BackupHeader::parse(&read_up_to(&mut first, MAX_METADATA_BYTES)?)?;
     drop(first);
-    Ok((header.ledger, io::Cursor::new(start).chain(input)))
+    Ok((header, io::Cursor::new(start).chain(input)))
 }
 
 /// Returns whether `name` is the file of an open lease. Its modification time is the lease's last renewal, so a restore
@@ -301,14 +310,24 @@ fn unpack(
 
     let mut file = files::create_new(path, mode & 0o644 | 0o600).map_err(failed)?;
     // Not `io::copy`, which would not tell a damaged archive from a full disk.
-    let mut buffer = Zeroizing::new(vec![0; 64 << 10]);
+    let mut buffer = Zeroizing::new(Vec::with_capacity(2 * BLOCK_BYTES));
+    let mut length = 0;
     loop {
-        match content.read(&mut buffer).map_err(damaged)? {
-            0 => break,
-            length => file.write_all(&buffer[..length]).map_err(failed)?,
+        buffer.clear();
+        let mut block = content.by_ref().take(BLOCK_BYTES as u64);
+        if block.read_to_end(&mut buffer).map_err(damaged)? == 0 {
+            break;
         }
+        // Most of the file of the persons' keys consists of holes.
+        if buffer.iter().any(|byte| *byte != 0) {
+            // Writes go to the end, so this leaves a hole for the blocks that were skipped.
+            file.set_len(length).map_err(failed)?;
+            file.write_all(&buffer).map_err(failed)?;
+        }
+        length += buffer.len() as u64;
     }
 
+    file.set_len(length).map_err(failed)?;
     file.sync_all().map_err(failed)?;
     files::sync_dir(files::parent_of(path)).map_err(failed)
 }

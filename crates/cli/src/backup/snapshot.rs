@@ -7,7 +7,7 @@
 //! 3. those decisions;
 //! 4. the records with their person keys and read positions, under their write lock.
 //!
-//! Long logs are append-only, so only their length is noted. Their content is read later, without blocking writers.
+//! Of long logs and of the persons' keys, only the length is noted. Their content is read later, without blocking writers.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -29,6 +29,10 @@ use althing::storage::{LockTimeout, OpenError};
 
 /// A log up to this size is read into memory when the snapshot is taken.
 const LONG_BYTES: u64 = 1 << 20;
+
+/// This much of a long file is read at once. The header of the persons' keys has to match the erasures beside it, whereas
+/// a key that is added or destroyed later does no harm.
+const HEAD_BYTES: usize = 1 << 10;
 
 /// How long to wait for the records' write lock. A busy writer releases it four times a second, but erasures and
 /// imports hold it longer.
@@ -216,9 +220,11 @@ impl Snapshot {
 fn content_of(path: &Path, name: &str) -> io::Result<EntryContent> {
     let mut file = files::open(path)?;
     let length = file.metadata()?.len();
-    if name.ends_with(".jsonl") && length > LONG_BYTES {
+    if (name.ends_with(".jsonl") || name.ends_with("records/persons/keys")) && length > LONG_BYTES {
+        let mut head = Zeroizing::new(vec![0; HEAD_BYTES]);
+        file.read_exact(&mut head)?;
         let path = path.to_owned();
-        return Ok(EntryContent::Start { path, length });
+        return Ok(EntryContent::Start { path, head, length });
     }
 
     // Growing the buffer would leave copies of secrets behind.

@@ -10,13 +10,14 @@ use tempfile::NamedTempFile;
 
 use crate::backup::archive::{self, BackupHeader};
 use crate::backup::snapshot::Snapshot;
-use crate::backup::{database, verify_records};
+use crate::backup::{count_lost_keys, database, verify_records};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::authorization::{Fault, Installation, Role};
 use althing::internal::files;
+use althing::internal::records::despite_pruning;
 use althing::internal::side_files::NODE_KEYS;
 use althing::ledger::LedgerView;
 use althing::storage::Upstream;
@@ -198,6 +199,20 @@ fn back_up(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<ExitReason, CliError> {
+    let attempt = || back_up_once(args, is_piped, session, output);
+    // What has gone into a pipe can't be taken back.
+    if is_piped {
+        return attempt();
+    }
+    despite_pruning(session.ledger_dir(), attempt)
+}
+
+fn back_up_once(
+    args: &BackupArgs,
+    is_piped: bool,
+    session: &CliSession,
+    output: &CliOutput,
+) -> Result<ExitReason, CliError> {
     let dir = session.ledger_dir();
     let role = Installation::at(dir).role();
 
@@ -214,7 +229,11 @@ fn back_up(
     let view = LedgerView::open(dir, &MlDsaVerifier)?;
     let records = verify_records(dir, &view.state, session)?;
 
-    let header = BackupHeader::new(view.state.ledger, created_at, session.upstream().is_some());
+    let mut header = BackupHeader::new(view.state.ledger, created_at, session.upstream().is_some());
+    header.lost_keys = count_lost_keys(dir, session)?;
+    if header.lost_keys > 0 && !is_piped {
+        check_keeps_keys(&args.file, &header)?;
+    }
     let report = BackupReport {
         file: args.file.display().to_string(),
         ledger: view.state.ledger,
@@ -236,6 +255,22 @@ fn back_up(
         output.report(&report);
     }
     Ok(ExitReason::Ok)
+}
+
+/// Refuses to replace an archive that may have the only copy of some persons' keys.
+fn check_keeps_keys(file: &Path, new: &BackupHeader) -> Result<(), CliError> {
+    let earlier = File::open(file).ok().and_then(|it| archive::peek(it).ok());
+    if earlier.is_none_or(|(earlier, _)| earlier.lost_keys >= new.lost_keys) {
+        return Ok(());
+    }
+    let message = format!(
+        "{} may have the missing keys, so it was not replaced",
+        file.display()
+    );
+    let error = CliError::new(ExitReason::Failure, "backup.lost-keys", message);
+    Err(error.hint(
+        "`althing records verify` says how to bring them back; until then, choose another name",
+    ))
 }
 
 fn check_destination(file: &Path, is_piped: bool, ledger: &Path) -> Result<(), CliError> {

@@ -8,10 +8,10 @@ use clap::Args;
 use serde::Serialize;
 use uuid::Uuid;
 
-use crate::backup::archive::Verified;
+use crate::backup::archive::{BackupHeader, Verified};
 use crate::backup::install::Staging;
 use crate::backup::origin::{self, Origin, RestoreOptions};
-use crate::backup::{archive, database, verify_records};
+use crate::backup::{archive, count_lost_keys, database, verify_records};
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
 use crate::output::{CliOutput, CommandReport};
@@ -274,7 +274,7 @@ fn restore_once(
     session: &CliSession,
     output: &CliOutput,
 ) -> Result<(), CliError> {
-    let (ledger, input) = archive::peek(open(file)?)?;
+    let (BackupHeader { ledger, .. }, input) = archive::peek(open(file)?)?;
     if let Some(dir) = existing_copy(ledger, args, session)? {
         let repeated = origin::recognize(&dir, ledger, input, args.options(), session)?;
         output.report(&repeated);
@@ -371,7 +371,7 @@ fn install_archive(
         .remove(&dir)
         .map_err(|error| CliError::file(&dir, &error))?;
     let view = LedgerView::open(&dir, &MlDsaVerifier)?;
-    verify_records(&dir, &view.state, session)?;
+    check_records(&dir, &view, session)?;
     let is_move = args.is_move_of(&dir);
     match session.upstream() {
         Some(database) if is_move => database::check_can_fill(database, &dir)?,
@@ -414,6 +414,20 @@ fn install_archive(
     })
 }
 
+/// Missing keys cause only a warning, because the rest is still worth restoring.
+fn check_records(dir: &Path, view: &LedgerView, session: &CliSession) -> Result<(), CliError> {
+    verify_records(dir, &view.state, session)?;
+    if RecordLog::at(dir).lacks_key_file() {
+        session.warn(
+            "the backup lacks the persons' keys, so nothing can be recorded until you copy `records/persons` from an \
+             earlier one",
+        );
+    } else {
+        count_lost_keys(dir, session)?;
+    }
+    Ok(())
+}
+
 fn restore_in_place(args: &RestoreArgs, session: &CliSession) -> Result<RestoreReport, CliError> {
     let dir = session.ledger_dir();
     let view = LedgerView::open(dir, &MlDsaVerifier)?;
@@ -426,7 +440,7 @@ fn restore_in_place(args: &RestoreArgs, session: &CliSession) -> Result<RestoreR
     }
 
     let mut report = if args.in_place {
-        verify_records(dir, &view.state, session)?;
+        check_records(dir, &view, session)?;
         note_restore(dir, &view, None, pinned, args, session)?
     } else {
         RestoreReport::of(dir, &view, session)?

@@ -12,6 +12,7 @@ mod group_audit;
 mod handover;
 mod lasting;
 mod late_decisions;
+mod losses;
 mod mapping;
 mod once;
 mod overlaps;

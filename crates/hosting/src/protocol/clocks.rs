@@ -60,7 +60,3 @@ pub(crate) const fn difference(one: Timestamp, other: Timestamp) -> i64 {
     // Timestamps have fewer than 63 bits.
     one.as_micros() as i64 - other.as_micros() as i64
 }
-
-pub(crate) fn shifted(time: Timestamp, micros: i64) -> Timestamp {
-    Timestamp::from_micros(time.as_micros().saturating_add_signed(micros)).unwrap_or(Timestamp::MAX)
-}

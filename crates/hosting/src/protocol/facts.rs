@@ -1,6 +1,5 @@
 //! The input that all of the protocol's decisions share: the ledger's state and the current time.
 
-use super::clocks::shifted;
 use althing::{MlDsaVerifier, SignatureVerifier, State, Timestamp};
 
 /// How far a stop may advance a ledger whose last entry is in the future, in microseconds. Each statement needs one.
@@ -32,7 +31,7 @@ impl<'a> Facts<'a> {
     /// The latest date of a stop that can be recorded now.
     pub(crate) fn latest_stop_date(self) -> Timestamp {
         if self.state.now > self.now {
-            return shifted(self.state.now, MAX_ADVANCE);
+            return self.state.now.shifted(MAX_ADVANCE);
         }
         self.now
     }

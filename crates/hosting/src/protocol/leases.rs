@@ -18,7 +18,7 @@ pub(crate) use delay::{FirstSeen, PythonClients, Reportable};
 pub(crate) use lease::{CLEARED, KILLED, LOST_AFTER, LeaseEnd, Stored};
 pub use lease::{Lease, Point};
 pub(crate) use merging::Merger;
-pub(crate) use recorded::{CallsAroundStops, RecordPlace, Searched};
+pub(crate) use recorded::{CallsAroundStops, RecordPlace, Searched, spooled_call};
 pub(crate) use replica::{ListedReplica, SILENT_REPLICA};
 pub use replica::{ReplicaReport, UNLISTED};
 pub use sightings::{Runs, Seen, Sighting, Usage};

@@ -19,7 +19,7 @@ use uuid::Uuid;
 use crate::protocol::leases::{
     CLEARED, KILLED, LOST_AFTER, Lease, LeaseNotes, LeaseToken, Point, Stored,
 };
-use crate::time::{ClockSetting, difference, shifted};
+use crate::time::{ClockSetting, difference};
 use althing::internal::files;
 use althing::internal::side_files::{self, LEASES, PYTHON_YES, SERVER_LOCK};
 use althing::{Seconds, Timestamp};
@@ -368,7 +368,7 @@ pub(crate) fn load(dir: &Path, now: Timestamp) -> io::Result<Vec<Stored>> {
         }
         // A gate whose server is gone lets no request through, so its lost lease counts as ended.
         if is_lost && lease.point == Point::Gate {
-            let at = shifted(lease.known_until(), RENEWAL.as_micros() as i64);
+            let at = lease.known_until().shifted(RENEWAL.as_micros() as i64);
             lease = lease.ended(at.min(now), "idle", false);
             is_lost = false;
         }

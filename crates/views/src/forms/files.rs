@@ -5,6 +5,7 @@ use super::fields::FormField;
 use super::rows::{Group, Row};
 use super::value::{FieldValue, Posted};
 use crate::model::facts::Citation;
+use althing::internal::citations::CREDENTIAL;
 
 pub(super) const FILES: Group = Group {
     name: "file",
@@ -67,10 +68,14 @@ impl FileRow {
             let problem = "choose the file, or paste its 64-digit hash";
             return Err(self.row.problem("SHA-256", problem));
         };
-        Ok(Citation {
+        let citation = Citation {
             sha256,
             name: self.name.read(str::parse)?,
             link: self.link.text().to_owned(),
-        })
+        };
+        if citation.has_credential() {
+            return Err(self.row.problem("link", CREDENTIAL));
+        }
+        Ok(citation)
     }
 }

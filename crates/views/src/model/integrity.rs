@@ -28,6 +28,8 @@ pub struct Integrity {
     pub first_anchored_at: Option<Timestamp>,
     pub calls: CallCounts,
     pub starts: CallCounts,
+    /// The calls that are dated by their recording.
+    pub undated: u64,
     /// By the ended grant that would have allowed them.
     pub denied_attempts: BTreeMap<GrantId, u64>,
     pub versions: Vec<VersionUse>,
@@ -112,6 +114,7 @@ impl ReportedRecords<'_> {
             completeness: Some(audit.completeness),
             calls: audit.calls,
             starts: audit.starts,
+            undated: audit.undated,
             denied_attempts: audit.denied_attempts,
             versions: audit.versions,
             processes: audit.processes,

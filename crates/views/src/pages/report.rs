@@ -184,7 +184,7 @@ impl ReportPage<'_> {
 
                 h3 { "Use" }
                 @match &self.uses {
-                    Some(uses) => { (usage::by_system(uses, &self.names, self.period)) (self.use_by_version()) (self.processes_by_version()) },
+                    Some(uses) => { (usage::by_system(uses, &self.names, self.period)) (self.undated_calls()) (self.use_by_version()) (self.processes_by_version()) },
                     None if has_bad_records => p.notice.bad { "Use is not included, because the records fail verification." },
                     None if self.records.is_some() => p.notice.open { "Use is unknown, because there are no records of this period here." },
                     None => p.notice.open { "Use is not included: your login can't read this server's records." },

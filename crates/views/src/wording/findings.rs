@@ -178,6 +178,11 @@ fn statement(finding: &Finding, name_of: &dyn Fn(&str) -> String) -> String {
             "A record is damaged, so nothing can be recorded, backed up or erased here. `althing records verify` \
              names it. To go on, {AFTER_DAMAGE}."
         ),
+        Finding::KeysMissing => {
+            "The persons' keys in `records/persons` are missing or truncated, so nothing can be \
+             recorded or backed up here. Copy them back from the latest backup."
+                .to_owned()
+        }
         Finding::ContradictedAnchors {
             count,
             first_at,

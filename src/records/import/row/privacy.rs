@@ -3,11 +3,14 @@
 use std::borrow::Cow;
 
 use super::{Row, SEARCHED_ROWS};
-use crate::records::import::hashed_text::{has_text, hash_in};
+use crate::records::import::hashed_text::{has_text, hash_in, is_quoted_figure, line_without_text};
 use crate::records::import::layout::INPUT_NAMES;
 use crate::records::import::paths;
 use crate::records::import::report::{Problem, excerpt};
 use crate::records::{LogMember, LogReport, RecordKind, RecordMark};
+
+/// The most fields that one warning names.
+const MOST_NAMED: usize = 20;
 
 impl Row<'_> {
     /// Warns of content that will stay readable although the caller may not expect it.
@@ -27,7 +30,8 @@ impl Row<'_> {
             });
             return;
         }
-        self.check_hashed_output(report);
+        self.check_dropped_output(report);
+        self.check_hashed_fields(report);
         if is_encrypted {
             if self.marks.has(RecordMark::Authored) {
                 report.note(Problem::Readable, "user", || {
@@ -68,10 +72,9 @@ impl Row<'_> {
                 && value.starts_with(['"', '[', '{'])
                 && hash_in(value).is_none()
         };
-        let is_hidden = |index: usize| self.is_hashed(index) && has_text(self.fields[index].value);
         let path = match self.readable {
             _ if !self.filter.keep.is_empty() => None,
-            Some(index) if !is_hidden(index) => Some(self.fields[index].name.clone()),
+            Some(index) if !self.hides(index) => Some(self.fields[index].name.clone()),
             _ if report.counts.recorded <= SEARCHED_ROWS => {
                 paths::search(self.output(&mut String::new()), 3, &is_input).map(Cow::Owned)
             }
@@ -87,28 +90,77 @@ impl Row<'_> {
         }
     }
 
-    /// Warns if no field has the name of an output, so that the model's answer may be among the hashed ones.
-    fn check_hashed_output(&self, report: &mut LogReport) {
-        if !self.row_type.shape.outputs.is_empty() || self.yes.is_some() {
+    /// Warns if `--keep` leaves out an output that no other option names.
+    fn check_dropped_output(&self, report: &mut LogReport) {
+        if self.options.flags.keep.is_empty() || !self.kind.is_judged() {
             return;
         }
-        let mut names = Vec::new();
-        for index in self.hashed.unwrap_or_default() {
-            let field = &self.fields[*index];
-            let is_input = paths::is_named(&field.name, &INPUT_NAMES);
-            if !is_input && !self.taken.contains(index) && has_text(field.value) {
-                names.push(&field.name);
+        for index in &self.row_type.shape.outputs {
+            let name = &self.fields[*index].name;
+            let mut named = self.filter.keep.iter().chain(&self.filter.remove);
+            if self.taken.contains(index) || named.any(|path| paths::step(path, name).is_some()) {
+                continue;
             }
+            let problem = Problem::DroppedOutput {
+                can_refuse: self.options.is_finished,
+            };
+            report.note(problem, name, || {
+                let name = excerpt(name);
+                format!("--keep leaves out the output {name}; add --keep {name} to store it, or else --drop {name}")
+            });
         }
-        if names.is_empty() {
+    }
+
+    /// Names the fields that are stored only as hashes, apart from the usual inputs.
+    fn check_hashed_fields(&self, report: &mut LogReport) {
+        if self.hashed.is_none() || self.yes.is_some() {
+            return;
+        }
+        let can_refuse = self.options.is_finished && self.kind == RecordKind::Prediction;
+        if self.fields.is_empty() {
+            if can_refuse && hash_in(&line_without_text(self.text)).is_some() {
+                report.note(Problem::NothingKept, "", || {
+                    "only a hash would be stored of this line of text; read such lines with a mapping, or pass --format lines".to_owned()
+                });
+            }
             return;
         }
 
-        report.note(Problem::HashedOutput, "", || {
-            let names = Vec::from_iter(names.iter().map(|name| excerpt(name)));
+        let stored = || (0..self.fields.len()).filter(|index| !self.taken.contains(index));
+        let is_lost = |index: &usize| {
+            let name = &self.fields[*index].name;
+            let mut removed = self.filter.remove.iter();
+            self.hides(*index)
+                && !paths::is_named(name, &INPUT_NAMES)
+                && !removed.any(|path| paths::step(path, name) == Some(""))
+        };
+        if !stored().any(|index| is_lost(&index)) {
+            return;
+        }
+        let names = || {
+            let lost = stored().filter(is_lost).take(MOST_NAMED);
+            Vec::from_iter(lost.map(|index| excerpt(&self.fields[index].name))).join(", ")
+        };
+
+        if !self.row_type.shape.outputs.is_empty() {
+            return report.note(Problem::Hashed, "", || {
+                format!(
+                    "only a hash is stored of {}; to store such text, name the output and all other fields that you want with --keep",
+                    names()
+                )
+            });
+        }
+        let is_figure = |value: &str| {
+            is_quoted_figure(value) || !has_text(value) && !matches!(value, "null" | "\"\"")
+        };
+        let problem = match can_refuse && !stored().any(|it| is_figure(self.fields[it].value)) {
+            true => Problem::NothingKept,
+            false => Problem::HashedOutput,
+        };
+        report.note(problem, "", || {
             format!(
                 "no field is named like an output, so only a hash is stored of {}; if one is the model's answer, name all the fields to store with --keep, after retracting any records that lack them",
-                names.join(", ")
+                names()
             )
         });
     }

@@ -9,6 +9,7 @@ use super::corrections::{Correction, Source};
 use super::violations::Violation;
 use super::{OTHER_NAMES, USED_DAYS, UseCounts, UsedName, bounded_entry, day_before};
 use crate::records::Finding;
+use crate::records::log::deletion::despite_pruning;
 use crate::records::usage::assessment::Outcome;
 use crate::records::usage::tally::Series;
 use crate::rules::grants::CheckReason;
@@ -47,7 +48,9 @@ impl UseCounts {
         until: Timestamp,
         cancellation: &Cancellation,
     ) -> io::Result<Self> {
-        Self::in_range(ledger, state, since, until, cancellation)
+        despite_pruning(ledger, || {
+            Self::in_range(ledger, state, since, until, cancellation)
+        })
     }
 
     /// Brings the corrections of the counted records from `first` on up to date. Returns how many records it has read.

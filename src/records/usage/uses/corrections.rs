@@ -272,6 +272,18 @@ impl Corrections {
         self.spans.extend(last);
     }
 
+    /// A context may name a person, so it must not outlast its record.
+    pub(super) fn drop_contexts_before(&mut self, record: u64) {
+        for span in self.spans.iter_mut().filter(|span| span.last < record) {
+            for (mut violation, days) in std::mem::take(&mut span.requests) {
+                violation.context = None;
+                for (day, series) in days {
+                    span.add_request(violation.clone(), day, series);
+                }
+            }
+        }
+    }
+
     /// Adds another log's corrections. The result can be read, but not updated.
     pub(super) fn append(&mut self, other: &Self) {
         self.spans.extend_from_slice(&other.spans);

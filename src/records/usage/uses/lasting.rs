@@ -17,7 +17,8 @@ impl UseCounts {
             event.kind(),
             EventKind::Started | EventKind::Running | EventKind::Stopped
         ) {
-            self.note_use(event.grant(), event.at());
+            // A killed process may get its end long after it was last seen.
+            self.note_use(event.grant(), event.known_until().unwrap_or(event.at()));
         }
         if let (EventKind::Started | EventKind::Stopped | EventKind::Denied, Some(subject)) =
             (event.kind(), event.subject())

@@ -25,6 +25,14 @@ impl CitationArgs {
         let mut cited = Vec::new();
         for value in &self.cite {
             let citation = read_citation(value)?;
+            if citation.has_credential() {
+                let message = format!(
+                    "can't cite \"{}\": {}",
+                    citation.name,
+                    citations::CREDENTIAL
+                );
+                return Err(CliError::usage("usage", message));
+            }
             if !cited.contains(&citation) {
                 cited.push(citation);
             }

@@ -15,6 +15,7 @@ use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
 use althing::Digest;
 use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
+use althing_hosting::internal::forget_spooled;
 use althing_views::layout::{Text, escaped, plural};
 use althing_views::wording::completeness::AFTER_DAMAGE;
 use unreached::Unreached;
@@ -123,7 +124,7 @@ pub fn run(
                 || (pseudonyms.iter()).any(|own| stored.line.data.contains(&own.to_string()));
             if is_own && record.key().is_some() {
                 report.erased += 1;
-            } else if !record.is_erased() && !stored.has(RecordMark::Event) {
+            } else if !record.is_unreadable() && !stored.has(RecordMark::Event) {
                 report.readable += 1;
             }
             Ok(())
@@ -157,6 +158,14 @@ pub fn run(
             .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
     }
 
+    if let Some(dir) = session.memory().dir()
+        && let Ok(view) = session.view_for_lookups()
+    {
+        forget_spooled(dir, session.ledger_dir(), person, &view.state).map_err(|error| {
+            CliError::file(dir, &error)
+                .hint("the Python package's spool may still name the person; run this again")
+        })?;
+    }
     report.unreached = Unreached::find(&dirs, session);
 
     if !is_known && report.in_clear > 0 {

@@ -575,6 +575,23 @@ fn a_step_of_the_clock_leaves_a_silent_lease_lost_unless_it_had_expired_before()
 }
 
 #[test]
+fn a_lease_that_lost_contact_months_ago_was_last_seen_then() {
+    let group = Year::begin(&["a"]);
+    group.ok("a", "key new a");
+    group.ok("a", "init --name N --founder a");
+    group.decide("authorize-model urn:m:x --duration 63d", &["a"]);
+    let model = group.start_model("a");
+    group.pause("a", &model);
+
+    group.set_clock("a", 62 * 86_400);
+    let attention = group.json("a", "status")["attention"].to_string();
+    assert!(
+        attention.contains("urn:m:x last ran here on"),
+        "{attention}"
+    );
+}
+
+#[test]
 fn a_step_of_the_clock_hides_no_model_on_a_replica() {
     let group = super::following::group();
     let model = group.start_model("b");

@@ -328,6 +328,23 @@ fn a_follower_starts_on_a_log_to_which_powershell_has_appended() {
 }
 
 #[test]
+fn lines_of_utf_8_in_a_log_of_utf_16_are_a_gap_and_spoil_no_other_row() {
+    for saved in [Saved::Utf16LittleEndian, Saved::Utf16BigEndian] {
+        let place = Place::founded();
+        let mut log = saved.bytes("{\"request\":1,\"output\":\"上\"}\n");
+        // Together they have an odd length.
+        log.extend(b"{\"request\":2,\"output\":1}\n{\"request\":3,\"output\":10}\n");
+        log.extend(&saved.bytes("{\"request\":4,\"output\":1}\n")[2..]);
+        let refused = place.run(&format!("{RECORD} {}", place.file("mixed.log", &log)));
+        assert_eq!(refused.json()["error"]["code"], "record.encoding");
+
+        assert_eq!(follow(&place, "", &log, 4).json()["recorded"], 2);
+        let verified = place.run("records verify --json").json();
+        assert_eq!(verified["completeness"]["skipped"], 2);
+    }
+}
+
+#[test]
 fn a_lost_letter_neither_hides_a_call_from_a_mapping_nor_leaves_a_name_readable() {
     for (entries, log) in [
         (

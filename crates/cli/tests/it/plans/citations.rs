@@ -85,3 +85,23 @@ fn what_can_not_be_cited_proposes_nothing() {
     }
     assert_eq!(fs::read(place.segment()).unwrap(), before);
 }
+
+#[test]
+fn a_link_with_a_credential_is_refused() {
+    let place = Place::founded();
+    place.file("eval.txt", "0.97");
+    for (link, code) in [
+        ("https://ada:secret@ci.example/eval", 2),
+        ("https://ghp_secret@ci.example/eval", 2),
+        (
+            "https://s3.example/eval?X-Amz-Expires=60&X-Amz-Signature=secret",
+            2,
+        ),
+        ("https://blob.example/eval?sv=1&sig=secret", 2),
+        ("https://ci.example/@ada/eval?design=2", 0),
+        ("abfss://evals@account.example/eval", 0),
+    ] {
+        let ran = place.run(&format!("{RELEASE} --cite eval.txt={link} --dry-run"));
+        assert!(!ran.exits(code).stderr.contains("secret"));
+    }
+}

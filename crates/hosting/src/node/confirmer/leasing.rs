@@ -13,8 +13,9 @@ use crate::node::facades::EnforcementPoints;
 use crate::protocol::leases::{Lease, LeaseToken, Point, Stop, Stored, WaitingWrapper, Work};
 use crate::store::denied_starts;
 use crate::store::leases::{self, MAX_LEASES, RENEWAL};
-use crate::time::{difference, shifted};
+use crate::time::difference;
 use althing::authorization::{Authorizer, Role};
+use althing::internal::records::without_persons;
 use althing::internal::side_files::LEASES;
 use althing::records::RecordEvent;
 use althing::{GrantId, Subject, Timestamp};
@@ -101,12 +102,16 @@ impl EnforcementPoints<'_> {
     ) -> Result<(), NodeError> {
         // The point has to keep the lease for the installation that has taken this one's place.
         self.node.writer.check_not_moved()?;
+        if let Some(view) = self.node.directory.ledger.last_view() {
+            let context = Lease::context_from(&lease.context);
+            let kept = without_persons(&context, &view.state, &lease.subject);
+            if kept != context {
+                lease.context = Lease::pairs(&kept);
+            }
+        }
         let offset = clocks.map_or(0, |(theirs, own)| difference(own, theirs));
         let now = self.node.directory.ledger.now();
-        let last_seen = lease
-            .last_seen
-            .take()
-            .map(|at| shifted(at, offset).min(now));
+        let last_seen = lease.last_seen.take().map(|at| at.shifted(offset).min(now));
 
         let file = leases::known(self.node.directory.dir(), lease.id);
         let known = file.as_ref().map(|file| &file.lease);
@@ -118,7 +123,7 @@ impl EnforcementPoints<'_> {
             let message = "this installation has too many leases; run `althing leases`";
             return Err(io::Error::other(message).into());
         } else {
-            lease.started_at = shifted(lease.started_at, offset);
+            lease.started_at = lease.started_at.shifted(offset);
             self.node.confirmations.begin_confirming();
         }
 
@@ -127,7 +132,7 @@ impl EnforcementPoints<'_> {
                 lease.last_seen =
                     last_seen.or_else(|| leases::renewed_at(self.node.directory.dir(), lease.id));
             }
-            end.at = shifted(end.at, offset).min(now);
+            end.at = end.at.shifted(offset).min(now);
             // A replica has worked out from its own records which stop their calls count for.
             if end.is_of_calls() {
                 lease.last_seen = last_seen;

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 
 use super::lease::{Lease, LeaseEnd, Point, Stored};
-use crate::protocol::clocks::{HostLead, TOLERANCE, difference, shifted};
+use crate::protocol::clocks::{HostLead, TOLERANCE, difference};
 use althing::authorization::{Authorizer, Role};
 use althing::internal::confirmation::{PointCount, last_approval};
 use althing::rules::action::FreezeTarget;
@@ -50,7 +50,7 @@ impl Start {
             return self;
         }
         Self {
-            at: shifted(now, -(TOLERANCE as i64) * 1_000_000),
+            at: now.shifted(-(TOLERANCE as i64) * 1_000_000),
             is_measured: false,
             is_misdated: true,
             clock_ahead: 0,
@@ -161,7 +161,7 @@ impl Stop {
         let offset = offset.filter(|_| self.entry.is_some());
         let most = offset.map_or(TOLERANCE as i64 * 1_000_000, |lead| lead.at_most);
         Start {
-            at: shifted(self.at, -most),
+            at: self.at.shifted(-most),
             is_measured: offset.is_some(),
             is_misdated: false,
             clock_ahead: offset.map_or(0, HostLead::own_lead),
@@ -198,7 +198,7 @@ impl Stop {
     /// Converts a local time to the host's clock if the offset was measured. The result is never before the decision.
     fn host_time(&self, local: Timestamp, start: Start) -> Timestamp {
         let offset = start.is_measured.then(|| difference(self.at, start.at));
-        shifted(local, offset.unwrap_or(0)).max(self.at)
+        local.shifted(offset.unwrap_or(0)).max(self.at)
     }
 
     /// The times from which a recorded stop may have ceased to deny: its own end, and later lifts and grants.

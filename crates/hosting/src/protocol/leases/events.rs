@@ -1,7 +1,6 @@
 //! What goes into the records about a lease: the start, the sightings and the end of a process, and a denied end.
 
 use super::lease::{Lease, LeaseEnd, Point, Stored};
-use crate::protocol::clocks::shifted;
 use althing::internal::confirmation::TIME_TO_STOP;
 use althing::internal::records::{DeniedRequest, day_before};
 use althing::records::{EventKind, RecordEvent};
@@ -82,7 +81,7 @@ impl Stored {
         let is_new_day = day_before(seen, 0) > last_recorded;
         // Such a lease gets no end until an operator clears it.
         let is_last = self.is_lost && lease.expires_at().is_none();
-        let earlier = shifted(seen, -(TIME_TO_STOP.get() as i64) * 1_000_000);
+        let earlier = seen.shifted(-(TIME_TO_STOP.get() as i64) * 1_000_000);
         let is_overrun = earlier >= last_recorded
             && lease.was_denied_at(earlier, state)
             && lease.was_denied_at(seen, state);

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use super::LeaseNotes;
-use crate::protocol::clocks::{difference, shifted};
+use crate::protocol::clocks::difference;
 use althing::authorization::{Authorizer, Question};
 use althing::internal::records::named_context;
 use althing::records::RecordEvent;
@@ -233,7 +233,7 @@ impl Lease {
     pub(crate) fn expires_at(&self) -> Option<Timestamp> {
         let term = Duration::from_millis(self.term_ms?);
         let silence = i64::try_from(term.saturating_add(LOST_AFTER).as_micros()).ok()?;
-        Some(shifted(self.known_until(), silence))
+        Some(self.known_until().shifted(silence))
     }
 
     /// Lengthens the term by the `step`, in microseconds, that the clock has jumped since the lease was stored. Its

@@ -10,7 +10,6 @@ use std::collections::BTreeMap;
 use super::count::{Start, Stop};
 use super::lease::{Lease, Stored, derived_id};
 use super::work::LeaseNotes;
-use crate::protocol::clocks::shifted;
 use althing::internal::confirmation::TIME_TO_STOP;
 use althing::{Seconds, Subject, Timestamp};
 
@@ -41,7 +40,7 @@ impl Stop {
         }
 
         // The log may have the host's time or this installation's, so a call has to be late by both.
-        let decided_at = self.at.max(shifted(self.at, start.clock_ahead));
+        let decided_at = self.at.max(self.at.shifted(start.clock_ahead));
         let mut points = Vec::new();
         for (subject, calls) in logs {
             let last_end = last_ends.get(subject).copied();

@@ -16,7 +16,6 @@ use uuid::Uuid;
 
 use super::count::Stop;
 use super::lease::{IMPORTED, Lease, Point, RECORDED, RECORDED_EARLIER, derived_id};
-use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
 use althing::records::{Assessment, Assessor, RecordKind, RecordMark, Retraction, StoredRecord};
 use althing::rules::grants::CheckReason;
@@ -210,7 +209,7 @@ impl StopCalls<'_> {
             return None;
         }
 
-        let (_, before) = call.ask(|question| question.in_history(state, shifted(stop.at, -1)));
+        let (_, before) = call.ask(|question| question.in_history(state, stop.at.shifted(-1)));
         if timing.precedes(stop) {
             return before.is_allowed().then_some(RECORDED_EARLIER);
         }
@@ -351,7 +350,7 @@ impl<'a> CallsAroundStops<'a> {
 }
 
 fn search_start(stop_at: Timestamp) -> Timestamp {
-    shifted(stop_at, -IN_USE)
+    stop_at.shifted(-IN_USE)
 }
 
 const fn grant_kind(kind: RecordKind) -> Option<GrantKind> {
@@ -363,7 +362,7 @@ const fn grant_kind(kind: RecordKind) -> Option<GrantKind> {
 }
 
 /// Reads a target such as `/v1/records/prediction?subject=urn%3Amodel%3Ax&context=env%3Dprod`.
-fn spooled_call(at: Timestamp, target: &str) -> Option<Lease> {
+pub(crate) fn spooled_call(at: Timestamp, target: &str) -> Option<Lease> {
     let (kind, query) = target.strip_prefix("/v1/records/")?.split_once('?')?;
     let (mut subject, mut context) = (None, BTreeMap::new());
     for (name, value) in query.split('&').filter_map(|pair| pair.split_once('=')) {

@@ -7,7 +7,6 @@ use serde::{Deserialize, Serialize};
 
 use super::sightings::{Runs, Seen, Sighting, Usage};
 use super::{KILLED, LOST_AFTER, Lease, Point, Stored};
-use crate::protocol::clocks::shifted;
 use althing::authorization::Authorizer;
 use althing::internal::ended_grant::EndedGrant;
 use althing::internal::renewal::successors;
@@ -87,6 +86,7 @@ pub struct Work {
     pub lease: Lease,
     /// The token with which it asks a server.
     pub token: Option<LeaseToken>,
+    is_lost: bool,
     /// True if it has gone silent, and only an operator can end it.
     pub needs_operator: bool,
     /// What ended it against everyone's will, unless it has been resolved since.
@@ -96,10 +96,10 @@ pub struct Work {
 }
 
 impl Work {
-    /// Returns whether its lease is open, and has not gone silent for good.
+    /// Returns whether its lease is open, and has not gone silent.
     #[must_use]
     pub const fn is_running(&self) -> bool {
-        self.lease.end.is_none() && !self.needs_operator
+        self.lease.end.is_none() && !self.is_lost
     }
 
     /// Every open lease, and the last ended one for each grant and limits.
@@ -178,8 +178,7 @@ impl Work {
             (Some(_), _) => Seen::Refused,
         };
         let needs_operator = stored.is_lost && lease.end.is_none() && lease.expires_at().is_none();
-        // Such a lease never ends by itself, so it must not count as work that goes on for ever.
-        let until = if lease.end.is_some() || needs_operator {
+        let until = if lease.end.is_some() || stored.is_lost {
             lease.known_until()
         } else {
             now
@@ -192,6 +191,7 @@ impl Work {
 
         Self {
             token: stored.notes.token.clone(),
+            is_lost: stored.is_lost,
             needs_operator,
             cause,
             sighting,
@@ -240,7 +240,7 @@ fn outage(
     // The clocks of the holder and the host may differ a little.
     let ended = unwanted_end(state, grant)?;
     let is_cause =
-        ended.at <= shifted(end.at, LOST_AFTER.as_micros() as i64) && end.decision.is_none();
+        ended.at <= end.at.shifted(LOST_AFTER.as_micros() as i64) && end.decision.is_none();
     // Only a process has to be started again. Other callers simply get their next request through.
     let has_recovered = lease.point != Point::Run && lease.is_allowed(authorizer);
     (is_cause && !has_recovered).then_some(OutageCause::Grant(ended))

@@ -92,6 +92,15 @@ pub(super) fn by_system(uses: &UseCounts, names: &Names<'_>, period: ReportPerio
 }
 
 impl ReportPage<'_> {
+    pub(super) fn undated_calls(&self) -> Markup {
+        let count: u64 = self.counted_logs().map(|log| log.integrity.undated).sum();
+        html! {
+            @if count > 0 {
+                p #undated data-count=(count) { "Uses without a time: " (count) ". They are dated and judged as of their recording." }
+            }
+        }
+    }
+
     pub(super) fn use_by_version(&self) -> Markup {
         let mut versions = Vec::new();
         for log in self.counted_logs() {

@@ -46,9 +46,8 @@ impl Unreached {
         }
         if self.spooled > 0 {
             sentences.push(format!(
-                "The Python package's spool holds {} in plain text, about this person or others. Waiting records are \
-                 erased when they arrive. Refused ones stay in `spool/*/refused` in the state directory until you \
-                 delete them.",
+                "The Python package's spool holds {}. This person's calls there are erased, but follow-ups stay in \
+                 plain text until they are delivered, or you delete them from `spool/*/refused` in the state directory.",
                 plural(usize::try_from(self.spooled).unwrap_or(usize::MAX), "record")
             ));
         }
