@@ -50,22 +50,28 @@ impl Contacts {
         times.any(|at| is_future(*at, now))
     }
 
-    /// If the clock has been set back, replaces the times that are now in the future, and restarts the count of the days
-    /// out of touch.
-    pub fn drop_future_times(&mut self, now: Timestamp) {
+    /// If the clock has been set back, restarts the count of the days out of touch. The times that are now in the future
+    /// stay for a day, because this clock may be the one that is wrong.
+    pub fn review_clock(&mut self, now: Timestamp) {
         if !self.has_future_times(now) {
+            self.exchanges.set_back_at = None;
             return;
         }
-        for at in self.servers.values_mut() {
-            if is_future(*at, now) {
-                *at = Timestamp::EARLIEST;
-            }
+        let set_back_at = self.exchanges.set_back_at.map_or(now, |at| at.min(now));
+        self.exchanges.set_back_at = Some(set_back_at);
+        if now < set_back_at.saturating_add(Seconds::DAY) {
+            return;
         }
-        self.exchanges = Exchanges {
-            synced_at: self.exchanges.synced_at.min(Some(now)),
-            counts_from: Some(now),
-            ..Exchanges::default()
-        };
+
+        let exchanges = &mut self.exchanges;
+        let times = self
+            .servers
+            .values_mut()
+            .chain(exchanges.peers.values_mut());
+        for at in times.chain(&mut exchanges.synced_at) {
+            *at = unless_future(*at, now);
+        }
+        exchanges.counts_from = exchanges.set_back_at.take();
     }
 
     /// The time since which servers with enough weight to revoke have all gone unheard. `None` if there are no such
@@ -81,12 +87,7 @@ impl Contacts {
 
         let mut servers = Vec::new();
         for (id, at) in &self.servers {
-            // A contact from before the clock was set back proves nothing.
-            let at = if is_future(*at, now) {
-                Timestamp::EARLIEST
-            } else {
-                *at
-            };
+            let at = unless_future(*at, now);
             servers.extend(
                 state
                     .members
@@ -103,6 +104,15 @@ impl Contacts {
             unheard += weight;
             (unheard > half).then_some(at)
         })
+    }
+}
+
+/// A contact from before the clock was set back proves nothing.
+pub(super) fn unless_future(at: Timestamp, now: Timestamp) -> Timestamp {
+    if is_future(at, now) {
+        Timestamp::EARLIEST
+    } else {
+        at
     }
 }
 

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
+use super::contacts::unless_future;
 use crate::rules::State;
 use crate::values::id::NodeId;
 use crate::values::time::{Seconds, Timestamp};
@@ -28,12 +29,15 @@ pub struct Exchanges {
     pub peers: BTreeMap<NodeId, Timestamp>,
     /// The days out of touch count from no earlier than this.
     pub counts_from: Option<Timestamp>,
+    /// When a stored time was first found to be in the future. While one is, the days count from no earlier than this.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub set_back_at: Option<Timestamp>,
 }
 
 impl Exchanges {
     /// Notes that the installation had every entry at `at`.
-    pub fn note_sync(&mut self, at: Timestamp) {
-        if is_worth_storing(at, self.synced_at) {
+    pub fn note_sync(&mut self, at: Timestamp, now: Timestamp) {
+        if is_worth_storing(at, self.synced_at, now) {
             self.synced_at = Some(at);
         }
     }
@@ -43,7 +47,7 @@ impl Exchanges {
         heard.remove(&member);
         let has_news = heard
             .iter()
-            .any(|(peer, at)| is_worth_storing(*at, self.peers.get(peer).copied()));
+            .any(|(peer, at)| is_worth_storing(*at, self.peers.get(peer).copied(), *at));
         if has_news {
             self.member = Some(member);
             self.peers.extend(heard);
@@ -54,12 +58,12 @@ impl Exchanges {
     /// replica's member. No revocation passes without one of them.
     ///
     /// The member's own weight is never enough without a peer, because that member may vote on another machine.
-    pub(super) fn half_answered_at(&self, state: &State) -> Option<Timestamp> {
+    pub(super) fn half_answered_at(&self, state: &State, now: Timestamp) -> Option<Timestamp> {
         let weight_of = |member| Some(state.members.present(member)?.weight.get());
         let mut answers = Vec::new();
         for (peer, at) in &self.peers {
             if let Some(weight) = weight_of(*peer) {
-                answers.push((*at, weight));
+                answers.push((unless_future(*at, now), weight));
             }
         }
         answers.sort_unstable_by_key(|(at, _)| Reverse(*at));
@@ -76,6 +80,6 @@ impl Exchanges {
     }
 }
 
-fn is_worth_storing(at: Timestamp, stored: Option<Timestamp>) -> bool {
-    stored.is_none_or(|stored| stored.saturating_add(RESOLUTION) <= at)
+fn is_worth_storing(at: Timestamp, stored: Option<Timestamp>, now: Timestamp) -> bool {
+    stored.is_none_or(|stored| unless_future(stored, now).saturating_add(RESOLUTION) <= at)
 }

@@ -8,8 +8,11 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::session::open_copy;
 use althing::Head;
+use althing::Timestamp;
 use althing::authorization::{Installation, Unavailable};
+use althing::internal::authorization::Contacts;
 use althing::internal::filling::{FillError, MissingBatches};
+use althing::internal::side_files::CONTACTS;
 use althing::internal::storage::LedgerReader;
 use althing::storage::{EntryStore as _, LockTimeout, OpenError, Upstream};
 
@@ -100,4 +103,12 @@ impl From<FillError> for CliError {
             }
         }
     }
+}
+
+/// Notes that the copy in `dir` has every decision up to `at`.
+pub fn date_copy(dir: &Path, at: Timestamp) -> Result<(), CliError> {
+    let mut contacts = Contacts::load(dir);
+    contacts.exchanges.counts_from = contacts.exchanges.counts_from.max(Some(at));
+    let stored = CONTACTS.store(dir, &contacts);
+    stored.map_err(|error| CliError::file(dir, &error))
 }

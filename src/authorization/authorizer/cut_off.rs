@@ -7,6 +7,7 @@
 use chrono::{DateTime, Utc};
 
 use super::{Authorizer, ISOLATION_HINT};
+use crate::authorization::contacts::unless_future;
 use crate::authorization::{Role, Unavailable};
 use crate::values::codes;
 use crate::values::time::format::duration;
@@ -26,16 +27,19 @@ impl Authorizer {
     #[must_use]
     pub fn in_touch_at(&self) -> Option<Timestamp> {
         let contacts = &self.local.facts.contacts;
-        if contacts.has_future_times(self.clock) {
-            return None;
-        }
-
         let exchanges = &contacts.exchanges;
+        let counts_from = match contacts.has_future_times(self.clock) {
+            true => exchanges.set_back_at?,
+            false => exchanges.counts_from.unwrap_or(Timestamp::EARLIEST),
+        };
+
         // `EARLIEST` stands for a ledger whose dates are all in the future.
         let confirmed = self.confirmed.filter(|at| *at != Timestamp::EARLIEST);
-        let synced_at = exchanges.synced_at;
+        let synced_at = exchanges.synced_at.map(|at| unless_future(at, self.clock));
         let reached_at = match self.local.role {
-            Role::Replica => synced_at.max(exchanges.half_answered_at(&self.view.state)),
+            Role::Replica => {
+                synced_at.max(exchanges.half_answered_at(&self.view.state, self.clock))
+            }
             Role::ClusterNode => synced_at.max(confirmed),
             Role::Copy => synced_at.max(confirmed).max(self.local.copied_at),
             // A host has `confirmed` only if it reads a database.
@@ -45,7 +49,6 @@ impl Authorizer {
                 read_at.into_iter().chain(self.informed_at()).min()
             }
         }?;
-        let counts_from = exchanges.counts_from.unwrap_or(Timestamp::EARLIEST);
         Some(reached_at.max(counts_from).min(self.clock))
     }
 

@@ -21,7 +21,7 @@ fn store(site: &Site, exchanges: Exchanges) {
 fn replica_synced_at(group: &TestGroup, at: Timestamp) -> Site {
     let site = Site::replica(group);
     let mut exchanges = Exchanges::default();
-    exchanges.note_sync(at);
+    exchanges.note_sync(at, at);
     store(&site, exchanges);
     site
 }
@@ -98,7 +98,7 @@ fn peers_keep_a_replica_in_touch_if_they_hold_half_of_the_weight_with_it() {
         let now = after(group.now, 30 * DAY);
 
         let mut exchanges = Exchanges::default();
-        exchanges.note_sync(group.now);
+        exchanges.note_sync(group.now, group.now);
         let earlier = everyone.iter().map(|peer| (group.id(*peer), group.now));
         exchanges.note_peers(group.id(1), earlier.collect());
         let heard = answering.iter().map(|peer| (group.id(*peer), now));

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::error::CliError;
 use crate::exit::{ExitReason, help};
-use crate::filling::{check_finished, fill_database, fill_directory};
+use crate::filling::{check_finished, date_copy, fill_database, fill_directory};
 use crate::output::{CliOutput, CommandReport};
 use crate::session::{CliSession, check_intact};
 use crate::upstream::local_data;
@@ -98,6 +98,13 @@ pub fn run(
         Ok(())
     })?;
     session.pin_created(&view);
+    // In a quiet group, the last entry is much older than the exporter's last contact.
+    if let Ok(authorizer) = session.for_evidence(&import.from)?.authorizer()
+        && let Some(at) = authorizer.in_touch_at()
+        && session.upstream().is_none()
+    {
+        date_copy(session.ledger_dir(), at)?;
+    }
     if begun.seq == 0 && from.role() == Role::Host && !from.has(Fault::Moved) {
         warn_of_source(&import.from, session);
     }

@@ -106,7 +106,7 @@ pub struct SyncMessage {
     /// True if a denial waits for this exchange, so that both sides leave the confirmations for a later one.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_urgent: bool,
-    /// True if the sender is a server with an announced address, and not just any of its member's installations.
+    /// True if the sender has announced its member's address, and is not just any of that member's installations.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_announced: bool,
     /// From a restored replica: the furthest point that it has seen, if its own ledger lacks that point.

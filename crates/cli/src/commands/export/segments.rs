@@ -5,12 +5,10 @@ use std::path::Path;
 use super::{ExportLedgerArgs, check, records};
 use crate::error::CliError;
 use crate::exit::ExitReason;
-use crate::filling::{check_finished, entries_of, fill_directory};
+use crate::filling::{check_finished, date_copy, entries_of, fill_directory};
 use crate::output::CliOutput;
 use crate::session::CliSession;
 use althing::authorization::Installation;
-use althing::internal::authorization::Contacts;
-use althing::internal::side_files::CONTACTS;
 
 pub(super) fn run(
     export: &ExportLedgerArgs,
@@ -47,11 +45,7 @@ fn date_export(dir: &Path, session: &CliSession) -> Result<(), CliError> {
     let Ok(authorizer) = session.authorizer() else {
         return Ok(());
     };
-    let mut contacts = Contacts::default();
-    contacts.exchanges.counts_from = Some(authorizer.in_touch_at().unwrap_or(authorizer.now()));
-    CONTACTS
-        .store(dir, &contacts)
-        .map_err(|error| CliError::file(dir, &error))
+    date_copy(dir, authorizer.in_touch_at().unwrap_or(authorizer.now()))
 }
 
 /// Verifies the ledger and writes its segment files to `dir`. Returns the number of entries.

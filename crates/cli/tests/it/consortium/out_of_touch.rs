@@ -57,13 +57,62 @@ fn an_export_of_a_quiet_ledger_allows_for_seven_days_from_the_export() {
     group.wait_days(30);
     await_yes(&group, "c");
     group.ok("c", "export --format segments exported");
+    group.ok("c", "import exported --ledger imported");
     for (days, code) in [(6, 0), (2, 1)] {
         group.wait_days(days);
-        group
-            .run("c", "check urn:m:x --ledger exported")
-            .exits(code);
+        for copy in ["exported", "imported"] {
+            let line = format!("check urn:m:x --ledger {copy}");
+            group.run("c", &line).exits(code);
+        }
     }
 
     let report = group.ok("c", "report --ledger exported --since 2020-01-01 --out -");
     assert!(report.stdout.contains("1 approved"), "{}", report.stdout);
+}
+
+#[test]
+fn a_command_counts_as_contact_if_its_installation_has_announced_the_address() {
+    let group = Year::begin(&["a", "b", "c"]);
+    group.found(&["a", "b", "c"]);
+    for name in ["b", "c"] {
+        group.ok(name, &format!("join {}", group.url("a")));
+    }
+    group.decide("authorize-model urn:m:x --duration 300d", &["a", "b", "c"]);
+    for name in ["b", "c"] {
+        group.serve_with(name, &format!("--url {}", group.url(name)));
+    }
+    let contacts = group.one("a").home.join("althing-ledger/contacts.json");
+    eventually(|| {
+        let text = std::fs::read_to_string(&contacts).unwrap_or_default();
+        let stored: Value = serde_json::from_str(&text).unwrap_or_default();
+        stored["content"]["servers"]
+            .as_object()
+            .is_some_and(|it| it.len() == 2)
+    });
+    group.stop("b");
+    group.stop("c");
+
+    group.wait_days(8);
+    eventually(|| group.run("a", "check urn:m:x").code == 1);
+    group.ok("b", "status");
+    await_yes(&group, "a");
+}
+
+#[test]
+fn one_command_under_an_old_clock_keeps_the_last_contact_but_days_under_it_count() {
+    const MONTH: i64 = 30 * 86_400;
+    let group = Year::with_spare_machine();
+    group.wait_days(60);
+    await_yes(&group, "c");
+    group.stop("a");
+    group.stop("b");
+
+    for ahead in [-MONTH, 0] {
+        group.set_clock("c", ahead);
+        group.ok("c", "check urn:m:x");
+    }
+    for (days, code) in [(0, 0), (6, 0), (8, 1), (31, 1)] {
+        group.set_clock("c", days * 86_400 - MONTH);
+        group.run("c", "check urn:m:x").exits(code);
+    }
 }

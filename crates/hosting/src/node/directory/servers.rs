@@ -64,7 +64,7 @@ impl Directory {
     }
 
     /// The address that this installation has announced, if that is still its member's address.
-    fn announced_address(&self, state: &State) -> Option<String> {
+    pub(in crate::node) fn announced_address(&self, state: &State) -> Option<String> {
         let book = self.stored_book();
         let url = book.announced_here.as_deref()?;
         let latest = book.address_of(self.own_member(state)?)?;

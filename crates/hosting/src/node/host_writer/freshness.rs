@@ -191,7 +191,7 @@ impl HostWriter {
             || matches!(self.directory.role(), Role::Replica | Role::ClusterNode);
         // If the write fails, the earlier times stay, so the installation only looks more isolated than it is.
         let _ = contacts::update(self.directory.dir(), |contacts| {
-            contacts.drop_future_times(self.directory.now());
+            contacts.review_clock(self.directory.now());
             let exchanges = &mut contacts.exchanges;
             if has_source {
                 exchanges.synced_at.get_or_insert(self.directory.now());

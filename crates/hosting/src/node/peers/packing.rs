@@ -41,7 +41,8 @@ impl Peers {
             theirs,
             budget: Budget::new(),
             message: SyncMessage {
-                is_announced: self.directory.is_announced(),
+                is_announced: self.directory.is_announced()
+                    || self.directory.announced_address(&view.state).is_some(),
                 is_urgent,
                 // A file that can't be read must not hold up a stop.
                 seen: restored::missing(self.directory.dir(), view).unwrap_or_default(),

@@ -73,8 +73,9 @@ impl Syncer {
 
     /// Notes that this installation had every entry of its cluster or database at `at`.
     pub(in crate::node) fn note_sync(&self, at: Timestamp) {
+        let now = self.directory.now();
         self.writer
-            .update_contacts(|contacts| contacts.exchanges.note_sync(at.min(self.directory.now())));
+            .update_contacts(|contacts| contacts.exchanges.note_sync(at.min(now), now));
     }
 
     /// Stores the time of the last read of the database, if there is one, so that it survives a restart. On any

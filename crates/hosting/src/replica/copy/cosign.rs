@@ -154,7 +154,7 @@ impl LedgerCopy {
         let age = host.time_out_of_touch().or_else(|| host.isolation());
         let at = earlier_by(now, age.unwrap_or_default());
         // If the write fails, the earlier time stays. The checkpoint must be stored all the same.
-        let _ = contacts::update(&self.dir, |contacts| contacts.exchanges.note_sync(at));
+        let _ = contacts::update(&self.dir, |contacts| contacts.exchanges.note_sync(at, now));
     }
 
     /// Holds back a checkpoint that is dated in the future, and stores it once its date is within the tolerance.
