@@ -367,8 +367,11 @@ impl<'a> OwnFacts<'a> {
         }
 
         // The counts of damaged records would mislead, and they can't be anchored.
-        if RecordLog::at(situation.dir()).is_damaged() {
+        let log = RecordLog::at(situation.dir());
+        if log.is_damaged() {
             facts.record_gaps = vec![Finding::Damaged];
+        } else if log.lacks_key_file() {
+            facts.record_gaps.insert(0, Finding::KeysMissing);
         }
         facts
     }

@@ -8,4 +8,5 @@ pub(crate) mod expiring;
 pub(crate) mod owner;
 pub(crate) mod passkeys;
 pub(crate) mod signing_log;
+pub(crate) mod tokenless;
 pub mod tokens;

@@ -15,6 +15,7 @@ use crate::api::metrics::Metrics;
 use crate::api::records::RecordDesk;
 use crate::auth::access::{AccessMode, TokenScope};
 use crate::auth::expiring::TokenUses;
+use crate::auth::tokenless::TokenlessChecks;
 use crate::auth::tokens::{ApiToken, TokenFile};
 use crate::blocking::blocking;
 use crate::error::HttpError;
@@ -62,6 +63,7 @@ pub(crate) struct Service {
     /// `None` if access is open, or the token could not be left in a state directory.
     pub(crate) owner_token: Option<ApiToken>,
     pub(crate) token_uses: TokenUses,
+    pub(crate) tokenless: TokenlessChecks,
     pub(crate) cookies: LoginCookies,
     pub(crate) form_results: crate::pages::FormResults,
     pub(crate) patience: Duration,
@@ -168,6 +170,7 @@ impl Service {
             tokens: TokenFile::of_ledger(&config.ledger),
             owner_token: None,
             token_uses: TokenUses::default(),
+            tokenless: TokenlessChecks::new(),
             dir: config.ledger,
             cookies: LoginCookies::new(
                 config.tls.is_some() || config.url.is_secure(),

@@ -167,6 +167,7 @@ fn urgency(alert: Alert<'_>, now: Timestamp) -> Urgency {
         Alert::Notice(notice) => notice.urgency,
         Alert::Outage(_)
         | Alert::RefusedToken(_)
+        | Alert::Tokenless(_)
         | Alert::UnreadableTokens(_)
         | Alert::NotSwitchedOff(_) => Urgency::Alarm,
         _ if alert.overdue_stop(now).is_some() => Urgency::Alarm,

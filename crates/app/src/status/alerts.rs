@@ -56,6 +56,8 @@ pub enum Alert<'a> {
     RevokedWork(&'a Interruption),
     /// Clients still send this expired token.
     RefusedToken(&'a ExpiringToken),
+    /// When a program on this machine was last refused a check because it had no token.
+    Tokenless(Timestamp),
     /// Why the tokens can't be read.
     UnreadableTokens(&'a str),
     WorkEnding(&'a Interruption),
@@ -125,6 +127,7 @@ impl Status<'_> {
         alerts.extend(own.outages.iter().map(Alert::Outage));
         alerts.extend(own.revoked_work.iter().map(Alert::RevokedWork));
         alerts.extend(self.refused_tokens().map(Alert::RefusedToken));
+        alerts.extend(own.credentials.tokenless_at.map(Alert::Tokenless));
         let unreadable = own.credentials.unreadable.as_deref();
         alerts.extend(unreadable.map(Alert::UnreadableTokens));
         alerts.extend(self.held_down().map(Alert::WaitingWrapper));
@@ -267,6 +270,7 @@ impl<'a> Alert<'a> {
             Self::Reinstalled(_) => "reinstalled",
             Self::Outage(_) | Self::OutageElsewhere(_) | Self::RefusedToken(_) => "outage",
             Self::RevokedWork(_) => "revoked_work",
+            Self::Tokenless(_) => "missing_token",
             Self::UnreadableTokens(_) => "unreadable_tokens",
             Self::WorkEnding(_) => "work_ending",
             Self::ExpiringCertificate(_) => "expiring_certificate",
@@ -300,7 +304,7 @@ impl<'a> Alert<'a> {
             // A retired machine starts no subject, and stops are confirmed without counting what runs on it.
             Self::Retired => true,
             // No subject gets a new lease, or an answer for a token.
-            Self::TooManyLeases | Self::UnreadableTokens(_) => true,
+            Self::TooManyLeases | Self::Tokenless(_) | Self::UnreadableTokens(_) => true,
             // Its machines hear of no stop.
             Self::AbandonedDatabase(_) => true,
             // No decision on any subject can be recorded.
@@ -379,7 +383,8 @@ impl<'a> Alert<'a> {
             }
             Self::OriginalNotRetired(id) | Self::DatabaseNotRetired(id) => id.to_string(),
             Self::RecordGap(Finding::Damaged) => "damaged".to_owned(),
-            Self::TooManyLeases | Self::UnreadableTokens(_) => String::new(),
+            Self::RecordGap(Finding::KeysMissing) => "keys".to_owned(),
+            Self::TooManyLeases | Self::Tokenless(_) | Self::UnreadableTokens(_) => String::new(),
             Self::AbandonedDatabase(database) => database.name.clone(),
             Self::WebhookFailing(StuckWebhook { failure, .. })
                 if !failure.is_retried || has_lasted(failure.since, now) =>

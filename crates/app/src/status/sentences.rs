@@ -40,6 +40,9 @@ impl Alert<'_> {
                 Some(may_still_run(stop, members, names))
             }
             Self::RecordGap(Finding::Damaged) => Some("a record is damaged".to_owned().into()),
+            Self::RecordGap(Finding::KeysMissing) => {
+                Some("recording has stopped".to_owned().into())
+            }
             Self::RefusedToken(token) => {
                 Some(format!("the clients of the token {} are refused", token.name).into())
             }
@@ -85,7 +88,7 @@ impl Alert<'_> {
             Self::TooManyLeases => {
                 "This server can't keep track of new work, so it confirms no stop."
             }
-            Self::RefusedToken(_) | Self::UnreadableTokens(_) => {
+            Self::RefusedToken(_) | Self::Tokenless(_) | Self::UnreadableTokens(_) => {
                 "Some programs have lost their access to this server."
             }
             Self::ExpiringToken(_) => {
@@ -98,7 +101,7 @@ impl Alert<'_> {
             Self::AwaitsTime => {
                 "No stop can be recorded until an operator confirms this server's time."
             }
-            Self::RecordGap(Finding::Damaged | Finding::Missing { .. }) => {
+            Self::RecordGap(Finding::Damaged | Finding::KeysMissing | Finding::Missing { .. }) => {
                 "The records of use are damaged."
             }
             Self::RecordGap(Finding::NotAnchored { .. }) => {
@@ -159,6 +162,11 @@ impl Alert<'_> {
             Self::RevokedWork(work) => work.revocation(names),
             Self::WorkEnding(work) => work.ending(names),
             Self::RefusedToken(token) => token.refusal(),
+            Self::Tokenless(at) => format!(
+                "A program on this machine, such as a proxy or a wrapper, has no token, so its checks are refused; last \
+                 at {}. Give it one from `althing token create NAME --scope record`.",
+                time(at)
+            ),
             Self::UnreadableTokens(problem) => {
                 format!("The tokens can't be read, so requests that need one fail: {problem}.")
             }

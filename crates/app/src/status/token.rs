@@ -13,6 +13,8 @@ pub struct Credentials {
     pub expiring: Vec<ExpiringToken>,
     /// The tokens that have expired, but that clients still send.
     pub refused: Vec<ExpiringToken>,
+    /// When a program on this machine was last refused a check because it had no token.
+    pub tokenless_at: Option<Timestamp>,
     /// When the certificate expires, if that is soon or has passed.
     pub certificate_end: Option<Timestamp>,
     /// The server's channels, which are stored with its tokens. `None` if the reader may not open that file.

@@ -360,6 +360,9 @@ pub(crate) fn client(
     }
 
     if !service.access.admits(scope, is_own) {
+        if scope == TokenScope::Check && !*service.ending.borrow() {
+            service.tokenless.note(service, request, address);
+        }
         return Err(missing(service, scope));
     }
 
@@ -433,7 +436,7 @@ fn is_from_own_page(headers: &HeaderMap) -> bool {
 
 /// Prevents DNS rebinding, in which a web page points its own domain at this machine so that the browser treats both as
 /// one site. A request over loopback must therefore name `localhost` or an IP address as its host.
-fn check_host(headers: &HeaderMap, peer: Option<IpAddr>) -> Result<(), HttpError> {
+pub(super) fn check_host(headers: &HeaderMap, peer: Option<IpAddr>) -> Result<(), HttpError> {
     let host = headers
         .get(header::HOST)
         .and_then(|host| host.to_str().ok());

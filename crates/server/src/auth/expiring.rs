@@ -8,6 +8,7 @@ use std::io::ErrorKind;
 
 use parking_lot::Mutex;
 
+use super::tokenless::is_unanswered;
 use super::tokens::{ApiToken, TokenError, TokenFile};
 use crate::http::tls::Validity;
 use althing::{Digest, Seconds, Timestamp};
@@ -58,6 +59,9 @@ impl TokenFile {
         let uses = self.last_uses()?;
         let mut credentials = Credentials {
             channels: Some(self.channels()?),
+            tokenless_at: self
+                .tokenless_at()?
+                .filter(|at| is_unanswered(*at, &tokens, now)),
             ..Credentials::default()
         };
         if let Ok(Some(Validity { from, until })) = self.certificate()

@@ -124,7 +124,8 @@ pub(crate) async fn warn(service: Arc<Service>, mail: Option<MailSettings>) {
     let mut due = Instant::now();
     repeat(move || {
         // A failure is retried on the token's next use, and a full disk has its own warning.
-        if let Err(error) = service.token_uses.store(&service.tokens) {
+        let uses = service.token_uses.store(&service.tokens);
+        if let Err(error) = uses.and(service.tokenless.store(&service.tokens)) {
             tracing::debug!(%error, "the use of a token was not stored");
         }
 

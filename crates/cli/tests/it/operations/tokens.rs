@@ -136,3 +136,42 @@ fn unreadable_tokens_show_in_the_readiness_and_the_status() {
     let status = run_now(&place, "status --json").json();
     assert_eq!(status["attention"][0]["kind"], "unreadable_tokens");
 }
+
+#[test]
+fn checks_without_a_token_need_attention_unless_they_are_a_strangers() {
+    let [(exposed, exposed_server), (own, own_server)] = [(); 2].map(|()| {
+        let place = recent_group();
+        super::decide(&place, "authorize-model triage");
+        let server = Server::start(&place, "--access tokens");
+        (place, server)
+    });
+    let is_reported = |place| {
+        let status = run_now(place, "status --json").json();
+        status["attention"].to_string().contains("missing_token")
+    };
+    let forwarded = |route| Request::new(route).header("X-Forwarded-For", "192.0.2.1");
+    wait_until("the refusal is reported", || {
+        forwarded("GET /v1/gate?subject=triage")
+            .send(&own_server.address)
+            .is(503);
+        is_reported(&own)
+    });
+    token(&own, "--scope record");
+    assert!(!is_reported(&own));
+
+    for request in [
+        forwarded("GET /v1/check?subject=triage"),
+        Request::new("GET /v1/check?subject=guess"),
+        Request::new("GET /v1/status?subject=triage"),
+    ] {
+        request.send(&exposed_server.address).is(401);
+    }
+    // The use of this token is stored together with any refusal.
+    let secret = token(&exposed, "--scope read --expires 2099-01-01");
+    exposed_server.request("GET /v1/status", &secret, "");
+    wait_until("the use is stored", || {
+        let stored = fs::read_to_string(exposed.path("althing-ledger/token-bindings.json"));
+        stored.is_ok_and(|text| text.contains("used_at"))
+    });
+    assert!(!is_reported(&exposed));
+}

@@ -4,7 +4,8 @@
 //! LEDGER/token-bindings.json   {"version": 1, "tokens": {SHA256: {"member", "operator", "proposes", "stops"}}, "used_at": {SHA256: TIME}}
 //! ```
 //!
-//! It also has `signs_as`, `certificate` and `channels`, which describe the server. Earlier releases drop them when they rewrite it.
+//! It also has `signs_as`, `certificate`, `channels` and `tokenless_at`, which describe the server. Earlier releases
+//! drop them when they rewrite it.
 //!
 //! This is a separate file because released servers reject unknown fields in `tokens.json`.
 
@@ -115,6 +116,9 @@ struct Content {
     /// The channels that the server last had.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     channels: Option<Channels>,
+    /// When a check from this machine was last refused because it had no token.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    tokenless_at: Option<Timestamp>,
 }
 
 impl TokenFile {
@@ -170,6 +174,14 @@ impl TokenFile {
 
     pub(crate) fn store_uses(&self, uses: BTreeMap<Digest, Timestamp>) -> Result<(), TokenError> {
         self.change_bindings(|content| content.used_at.extend(uses))
+    }
+
+    pub(crate) fn tokenless_at(&self) -> Result<Option<Timestamp>, TokenError> {
+        Ok(self.bindings()?.tokenless_at)
+    }
+
+    pub(crate) fn store_tokenless(&self, at: Timestamp) -> Result<(), TokenError> {
+        self.change_bindings(|content| content.tokenless_at = Some(at))
     }
 
     /// Returns whether the last server that signed here did so under this name.
@@ -242,6 +254,7 @@ impl TokenFile {
                 signs_as: None,
                 certificate: None,
                 channels: None,
+                tokenless_at: None,
             }),
             Some(content) if content.version == VERSION => Ok(content),
             Some(Content { version, .. }) => Err(TokenError::Malformed {
