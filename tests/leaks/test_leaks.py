@@ -39,6 +39,8 @@ REFUSED = "the unnamed context of a refused request"
 REFUSED_NAMED = "its context that a grant names"
 TOKEN = "a token"
 PASSWORD = "a password in `ALTHING_URL`"
+CITED = "a credential in a cited link"
+OWNER = "an owner's mail address in an inventory"
 WEBHOOK = "a webhook's URL"
 
 
@@ -145,7 +147,8 @@ class Leaks(unittest.TestCase):
             self.clinic.post(f"/v1/traces?context=ward={call.ward}", body, "application/json")
 
     def call_from_python(self) -> None:
-        calls = [asdict(call) for call in self.calls("Python")]
+        keys = "person", "user_id"
+        calls = [asdict(call) | {"key": key} for key in keys for call in self.calls(f"Python's {key}=")]
         given = json.dumps({"calls": calls, "refused": self.refused("Python")})
         env = self.clinic.client_env | PYTHON
         processes.output(self.clinic.execute(sys.executable, PROGRAMS / "service.py", env=env, stdin=given))
@@ -203,6 +206,16 @@ class Leaks(unittest.TestCase):
                 result = self.clinic.execute(*command, env=env, stdin=tool_call(1, "book", {}))
                 self.assertTrue(result.stdout or result.stderr, entrance)
 
+    def propose(self) -> None:
+        (self.clinic.home / "eval.txt").write_text("0.97")
+        for link in "https://ada:{}@ci.example/eval", "https://s3.example/eval?X-Amz-Signature={}":
+            cited = "eval.txt=" + link.format(self.plant(CITED, link))
+            command = ALTHING, "propose", "authorize-model", "cited", "--title=Cited", "--cite", cited
+            self.clinic.execute(*command, env=self.clinic.env)
+        host = self.plant(OWNER, "an inventory")
+        (self.clinic.home / "inventory.csv").write_text(f"Name,Owner\nPlanner,dora@{host}.example\n")
+        self.clinic.run("inventory", "import", "inventory.csv")
+
     def has_recorded_everything(self) -> bool:
         records = self.clinic.records()
         calls = [record for record in records if "judgement" in record]
@@ -221,6 +234,7 @@ class Leaks(unittest.TestCase):
         self.call_tools()
         self.run_commands()
         self.fail_with_passwords()
+        self.propose()
         wait_until(self.has_recorded_everything, "a record of each call and denial")
         # This comes last, so that the example's library can't affect how another build records the rest.
         self.call_from_rust()

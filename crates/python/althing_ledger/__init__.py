@@ -16,7 +16,7 @@ from uuid import uuid4
 from ._arrays import hash_arrays
 from ._artifacts import FILES_HINT, artifact, has_hashed_files, with_layout
 from ._call_records import CallRecord
-from ._context import resolve_functions
+from ._context import resolve_functions, with_named_persons
 from ._follow_ups import record_follow_up
 from ._inputs import Input
 from ._interruptions import reraise_if_callers
@@ -32,7 +32,7 @@ from ._summaries import summarize_array
 from ._transcripts import Transcript
 from ._values import as_name, member, members
 from ._waiting import WouldBlock, until_decided, until_decided_async, without_blocking
-from ._warnings import warn_if_slow, warn_of_readable_persons
+from ._warnings import warn_if_slow
 from ._worker import CLOSE_TIMEOUT, Job, hand_over, is_early_end, log_failure
 
 __all__ = ["Call", "NotAllowed", "NotRecorded", "Unreachable"]
@@ -66,7 +66,7 @@ class Call:
     """A call that is allowed before and recorded after. Its `result` is what came of it."""
 
     def __init__(self, subject: str, kind: str, context: dict[str, object], on_failure: str, **about: object) -> None:
-        warn_of_readable_persons(context)
+        context = with_named_persons(context)
         about |= {"tool": context.get("tool"), "model_version": context.get("version")}
         about |= {name: as_name(about.get(name)) for name in ("person", "request")}
         about = {name: value for name, value in about.items() if value is not None}

@@ -3,8 +3,9 @@
 The set-up takes several commands, and a process can be killed between any two. A marker in the directory tells the
 next process that the ledger is this module's unfinished work. A ledger without the marker is never changed.
 
-A relative path names another directory when cron starts the program elsewhere, and a second ledger would approve a
-revoked model again. So each model's ledgers are listed in the state directory, with a file that holds each one's path.
+A program that is deployed to a new directory, or that cron starts elsewhere, may name a new one, and a second ledger
+would approve a revoked model again. So each model's ledgers are listed in the state directory, with a file that holds
+each one's path.
 """
 
 import fcntl
@@ -20,20 +21,22 @@ from ._file_locks import lock_file
 from ._keeper import error_message, key_directory
 from ._private import NotStarted, find_program
 from ._question import full_name
-from ._server import state_root
+from ._settings import state_root
 from ._spool import log, set_aside_spool
 
 MARKER = ".python-setup-v1"
 
+DENIED = 3
+"""The exit code of a check that says no."""
 
-def found_if_new(path: Path, model: str, member: str) -> None:
+
+def found_if_new(ledger: Path, model: str, member: str) -> None:
     """Founds a group and approves the model, unless the directory is in use. Raises `NotStarted` or `OSError`."""
-    ledger = path.resolve()
     known = Path(state_root(), "python-ledgers-v1", sha256(full_name(model, "model").encode()).hexdigest())
     known.mkdir(0o700, parents=True, exist_ok=True)
     with _locked(known):
-        if not path.is_absolute() and not _is_ledger(ledger):
-            _require_no_other_ledger(known, model)
+        if not _is_ledger(ledger):
+            _check_other_ledgers(known, model)
         # Before the set-up, which can outlive this process.
         _add_to_list(known, ledger)
         _set_up(ledger, model, member)
@@ -55,14 +58,32 @@ def _is_ledger(directory: Path) -> bool:
     return (directory / "ledger").is_dir() or (directory / MARKER).exists()
 
 
-def _require_no_other_ledger(known: Path, model: str) -> None:
+def _check_other_ledgers(known: Path, model: str) -> None:
     for entry in sorted(known.glob("*.path")):
         other = Path(os.fsdecode(entry.read_bytes()))
-        if _is_ledger(other):
+        if not _is_ledger(other):
+            continue
+        if not (other / MARKER).exists() and (objection := _objection(other, model)):
             raise NotStarted(
-                f"{model} already has a ledger in {other}, and a new one would know nothing of its revocations. "
-                "Give init_ledger an absolute path: that one, or another if you want a second ledger"
+                f"{model} already has a ledger in {other}, and a new one would approve it although {objection}. "
+                "Give init_ledger that directory. In tests, set ALTHING_STATE to a directory of their own"
             )
+        log.warning("%s already has a ledger in %s. A stop there will not reach this program.", model, other)
+
+
+def _objection(ledger: Path, model: str) -> str | None:
+    """Says why a ledger does not let the model run, unless it does or has never decided on it."""
+    command = [*_command(ledger), "--offline", "check", "--kind=model", "--", model]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True)
+    if done.returncode not in (0, DENIED):
+        return f"that one can't be asked: {error_message(done.stdout + done.stderr)}"
+    answer = json.loads(done.stdout)
+    is_unknown = answer["reason"] == "no-grant" and not answer.get("local_denial")
+    return None if answer["allowed"] or is_unknown else "that one has stopped or limited it"
+
+
+def _command(ledger: Path) -> list[str]:
+    return [find_program(), f"--ledger={ledger}", "--no-input", "--json"]
 
 
 def _add_to_list(known: Path, ledger: Path) -> None:
@@ -109,7 +130,7 @@ def _contents(ledger: Path) -> set[str]:
 
 def _found(ledger: Path, lock: int, model: str, member: str) -> None:
     def run(*arguments: str, harmless: str | None = None) -> bytes:
-        command = [find_program(), f"--ledger={ledger}", "--no-input", "--json", *arguments]
+        command = [*_command(ledger), *arguments]
         # The command finishes even if this process's group is killed, so it inherits the lock.
         done = subprocess.run(
             command, stdin=subprocess.DEVNULL, capture_output=True, pass_fds=[lock], start_new_session=True

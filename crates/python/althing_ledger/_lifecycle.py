@@ -10,10 +10,12 @@ from ._pool import wait_for_threads
 from ._private import NotStarted
 from ._retry import EXIT_TIMEOUT, deliver_before_leaving, deliver_meanwhile
 from ._server import Rejected, address, inherit_ledger, leave_private_server, select_ledger
+from ._settings import pin_paths
 from ._slow_calls import end_running_calls
 from ._transcripts import Transcript
 from ._worker import wait_for_jobs
 
+pin_paths()
 inherit_ledger()
 
 
@@ -25,13 +27,12 @@ def init_ledger(
     `member` is your name in the group, and the name of your key, which is created if you have none of that name.
     `erasable` starts the server with `--erasable`. Calls that name a person can be erased without it.
     An existing ledger is used as it is: nothing is approved in it, so a revoked model stays revoked.
-    For the same reason, a relative path sets up no ledger while `model` has another from this function.
+    For the same reason, it sets up no ledger while another from this function has stopped `model`.
     Any number of workers may call this at once. Raises `Unreachable` if the ledger cannot be set up or opened.
     """
-    path = Path(directory).expanduser()
-    ledger = path.resolve()
+    ledger = Path(directory).expanduser().resolve()
     try:
-        found_if_new(path, model, member)
+        found_if_new(ledger, model, member)
     except (NotStarted, OSError) as error:
         raise Rejected(f"the ledger in {ledger} cannot be set up: {error}") from error
     _switch_to(ledger, ["--erasable"] if erasable else [])

@@ -11,9 +11,10 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import SplitResult, quote, urlsplit
 
-from . import _inheritance, _owner
+from . import _inheritance, _owner, _settings
 from ._interruptions import reraise_if_callers
 from ._private import NotStarted, PrivateServer
+from ._settings import state_root
 from ._tls import tls_context
 from ._transport import Request, exchange
 
@@ -92,12 +93,6 @@ def timestamp(seconds_ago: float = 0) -> str:
     return (datetime.now(timezone.utc) - timedelta(seconds=seconds_ago)).strftime(TIME_FORMAT)
 
 
-def state_root() -> str:
-    if chosen := os.environ.get("ALTHING_STATE"):
-        return chosen
-    return os.path.join(os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state"), "althing")
-
-
 @lru_cache(maxsize=64)
 def _directory(state: str, purpose: str, server: Path | str) -> Path:
     """Each call needs several of these, and building them would take a tenth of its time."""
@@ -115,11 +110,7 @@ def state_directory(purpose: str) -> Path:
 
 def address() -> str:
     """Names the server, without any password. A private one goes by its ledger, because its port changes."""
-    if _private:
-        return str(_private.ledger)
-    url = os.environ.get("ALTHING_URL", "http://127.0.0.1:8460").rstrip("/")
-    # A password in a malformed URL can hold any character.
-    return f"***@{url.rpartition('@')[2]}" if "@" in url else url
+    return str(_private.ledger) if _private else _settings.server_url()
 
 
 def _location() -> str:
@@ -201,7 +192,7 @@ def _is_valid(url: SplitResult) -> bool:
 
 
 def _authorities() -> ssl.SSLContext:
-    ca_file = os.environ.get("ALTHING_CA_FILE")
+    ca_file = _settings.path("ALTHING_CA_FILE")
     try:
         return tls_context(ca_file)
     except OSError as error:

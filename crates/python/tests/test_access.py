@@ -55,6 +55,20 @@ def test_only_the_servers_own_user_needs_no_token(
         call(model)
 
 
+def test_settings_are_read_as_the_commands_read_them(
+    guarded: Ledger, model: str, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.chdir(tmp_path.parent)
+    monkeypatch.setenv("ALTHING_STATE", tmp_path.name)
+    monkeypatch.setenv("ALTHING_URL", f" localhost:{guarded.port}/")
+    assert call(model)
+    monkeypatch.chdir("/")
+    assert call(model)
+
+    monkeypatch.setenv("ALTHING_URL", "ledger.example:8460")
+    assert _server.address() == "https://ledger.example:8460"
+
+
 @pytest.mark.parametrize("how", [signal.SIGTERM, signal.SIGKILL])
 def test_no_call_fails_while_the_server_restarts(
     guarded: Ledger, model: str, how: signal.Signals, threads: ThreadPoolExecutor, monkeypatch: pytest.MonkeyPatch

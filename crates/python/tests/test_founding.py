@@ -87,40 +87,28 @@ def test_a_revoked_model_stays_revoked(machine, was_killed_after_the_approval):
 
 
 @pytest.mark.parametrize("is_listed", [True, False], ids=["listed when founded", "listed when next used"])
-def test_a_relative_path_founds_no_second_ledger_for_a_model(machine, monkeypatch, is_listed):
+def test_no_second_ledger_is_founded_for_a_stopped_model(machine, tmp_path, is_listed):
     althing.init_ledger("althing-ledger", model="forest")
     if not is_listed:
         shutil.rmtree(".local/state/althing/python-ledgers-v1")
         althing.init_ledger("althing-ledger", model="forest")
-    os.mkdir("elsewhere")
-    monkeypatch.chdir("elsewhere")
-    for name in ("forest", "urn:model:forest"):
-        with pytest.raises(althing.Unreachable, match=f"already has a ledger in {machine.ledger},"):
-            althing.init_ledger("althing-ledger", model=name)
-    assert os.listdir() == []
+    machine.run("stop", "forest", "--reason", "Unsafe")
+    for path, name in (("second", "forest"), (tmp_path / "second", "urn:model:forest")):
+        with pytest.raises(althing.Unreachable, match=f"already has a ledger in {machine.ledger},.*ALTHING_STATE"):
+            althing.init_ledger(path, model=name)
+    assert not os.path.exists("second")
 
-
-def test_a_second_ledger_needs_an_absolute_path_another_model_or_the_loss_of_the_first(machine, tmp_path):
-    althing.init_ledger("first", model="forest")
     althing.init_ledger("other", model="meadow")
-    althing.init_ledger(tmp_path / "second", model="forest")
-    althing.init_ledger("second", model="forest")  # It exists, so nothing is founded.
-    assert predict() == 1
-
-    althing.use_ledger(None)
-    for name in ("first", "second"):
-        shutil.rmtree(name)
-    althing.init_ledger("third", model="forest")
+    shutil.rmtree(machine.ledger)
+    althing.init_ledger("second", model="forest")
     assert predict() == 1
 
 
-def test_of_two_programs_that_start_at_once_in_different_directories_one_founds(machine, tmp_path):
-    workers = []
-    for name in ("one", "two"):
-        os.mkdir(name)
-        workers.append(subprocess.Popen([sys.executable, "-c", WORKER], cwd=name, stderr=subprocess.DEVNULL))
-    assert sorted(worker.wait() for worker in workers) == [0, 1]
-    assert len(list(tmp_path.glob("*/althing-ledger"))) == 1
+def test_a_second_ledger_for_a_running_model_gets_a_warning_when_it_is_founded(machine, caplog):
+    for name in ("first", "second", "second"):
+        althing.init_ledger(name, model="forest")
+    assert predict() == 1
+    assert caplog.text.count("already has a ledger") == 1
 
 
 def test_nothing_is_approved_in_a_ledger_that_was_founded_by_hand(machine):

@@ -274,13 +274,9 @@ def test_an_argument_that_a_summary_leaves_out_marks_the_record(record_of):
     assert record_of(np.array([Unknown()]), input_as=althing.summarize_array)["marks"] == MARKED
 
 
-def test_a_person_in_the_context_warns_once(record_of, caplog):
-    for _ in range(2):
-        assert "Anna" in json.dumps(record_of(1, user_id="Anna"))
-        with althing.allowed(AGENT, tool="refill", patient="Anna"):
-            pass
-    assert [message.split()[0] for message in caplog.messages] == ["user_id=", "patient="]
-    assert "readable context" in caplog.text and "person=" in caplog.text and "Anna" not in caplog.text
+def test_a_user_id_names_the_person(record_of):
+    assert "person" not in record_of(1, user_id=None)
+    assert record_of(1, user_id=b"Anna")["person"] == record_of(1, person=lambda _: "Anna")["person"]
 
 
 @pytest.fixture

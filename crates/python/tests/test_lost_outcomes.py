@@ -103,6 +103,28 @@ def test_a_killed_call_is_counted_as_waiting_and_then_recorded(ledger, own_model
     assert record in ledger.records("--hash", sha256(b'{"case": "a"}').hexdigest())
 
 
+@pytest.mark.parametrize("key", ["person", "user_id"])
+def test_forget_takes_a_killed_calls_person_and_input_out_of_the_spool(ledger, own_model, request_id, tmp_path, key):
+    program = f"""
+guard = althing.audited(sys.argv[1], request=lambda _: sys.argv[2], ward="oncology", {key}=lambda _: "anna-lind")
+guard(lambda case: (wait_for_file("spool/*/leases/[0-9]*"), wait_until_reserved(), die()))("chest pain")
+"""
+    run(own_model, request_id, program)
+
+    def spooled():
+        return "".join(file.read_text() for file in tmp_path.glob("spool/*/*/*"))
+
+    ledger.cli.attempt("records", "forget", "another", "--state", tmp_path)
+    assert "chest pain" in spooled()
+    ledger.cli.attempt("records", "forget", "anna-lind", "--state", tmp_path)
+    assert "chest pain" not in spooled() and "anna-lind" not in spooled()
+
+    assert althing.deliver() == 0
+    althing.follow_up(request_id, outcome="recovered")
+    call, follow_up = ledger.records("--request", request_id)
+    assert (call["judgement"]["reason"], call["erased"], follow_up["erased"]) == ("granted", True, True)
+
+
 def test_a_child_that_outlives_its_killed_parent_does_not_hide_the_call(ledger, own_model, request_id, tmp_path):
     program = """
 @guard

@@ -6,8 +6,8 @@ import sys
 import althing_ledger as althing
 
 
-def call(prompt: str, output: str, ward: str, person: str | None) -> None:
-    @althing.audited("triage", person=lambda _: person, ward=ward)
+def call(prompt: str, output: str, ward: str, person: str | None, key: str) -> None:
+    @althing.audited("triage", ward=ward, **{key: lambda _: person})
     def predict(_: str) -> str:
         return output
 
