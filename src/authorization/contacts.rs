@@ -38,6 +38,12 @@ impl Contacts {
         CONTACTS.load(dir).ok().flatten().unwrap_or_default()
     }
 
+    /// Notes that a copy with this many entries has every decision up to `at`.
+    pub fn date_copy(&mut self, entries: u64, at: Timestamp) {
+        self.exchanges.exported_entries = Some(entries);
+        self.exchanges.counts_from = self.exchanges.counts_from.max(Some(at));
+    }
+
     /// Returns whether the clock has been set back since a time was stored.
     pub(super) fn has_future_times(&self, now: Timestamp) -> bool {
         let exchanges = &self.exchanges;

@@ -32,6 +32,10 @@ pub struct Exchanges {
     /// When a stored time was first found to be in the future. While one is, the days count from no earlier than this.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub set_back_at: Option<Timestamp>,
+    /// On a copy: the number of entries that it was exported with. Until it has more, only `counts_from` dates it,
+    /// because a host that is out of touch still signs entries and checkpoints.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub exported_entries: Option<u64>,
 }
 
 impl Exchanges {

@@ -253,7 +253,12 @@ impl SideFile {
 
     /// Replaces it atomically with the JSON of `content`.
     pub fn store(self, dir: &Path, content: &(impl Serialize + ?Sized)) -> io::Result<()> {
-        self.write(dir, &encode(content, self.versioning)?)
+        self.write(dir, &self.encode(content)?)
+    }
+
+    /// The text that [`store`](Self::store) writes.
+    pub fn encode(self, content: &(impl Serialize + ?Sized)) -> io::Result<Zeroizing<String>> {
+        encode(content, self.versioning)
     }
 
     /// Removes it, if it exists.

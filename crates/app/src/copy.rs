@@ -3,8 +3,9 @@
 use std::io;
 use std::path::Path;
 
-use althing::authorization::Installation;
-use althing::internal::side_files::{CHECKPOINT, CONFIRMATIONS};
+use althing::authorization::{Authorizer, Installation};
+use althing::internal::authorization::Contacts;
+use althing::internal::side_files::{CHECKPOINT, CONFIRMATIONS, CONTACTS};
 use althing::records::RecordLog;
 use althing::{Checkpoint, LedgerId, State};
 use althing_hosting::internal::confirmation_files;
@@ -16,9 +17,11 @@ pub const DIR_MODE: u32 = 0o750;
 const README: &str = "README.txt";
 
 /// The path and the content of each file. `althing export --records` and the board's download both write these, after
-/// making the directory of the confirmations. `state` is that of the copied entries, and `source` the installation.
+/// making the directory of the confirmations. `state` is that of the copied entries, and `source` the installation,
+/// which `authorizer` is of.
 pub fn files(
     source: &Path,
+    authorizer: &Authorizer,
     state: &State,
     checkpoint: Option<&Checkpoint>,
 ) -> io::Result<Vec<(String, String)>> {
@@ -28,6 +31,14 @@ pub fn files(
         (README.to_owned(), readme(state.ledger)),
     ];
     files.extend(checkpoint.map(|it| (CHECKPOINT.name().to_owned(), it.to_string())));
+    if let Some(at) = authorizer.in_touch_at() {
+        let mut contacts = Contacts::default();
+        contacts.date_copy(state.entries, at);
+        files.push((
+            CONTACTS.name().to_owned(),
+            CONTACTS.encode(&contacts)?.to_string(),
+        ));
+    }
     for (name, text) in confirmation_files(source, state)? {
         files.push((format!("{}/{name}", CONFIRMATIONS.name()), text));
     }

@@ -106,9 +106,9 @@ impl From<FillError> for CliError {
 }
 
 /// Notes that the copy in `dir` has every decision up to `at`.
-pub fn date_copy(dir: &Path, at: Timestamp) -> Result<(), CliError> {
+pub fn date_copy(dir: &Path, entries: u64, at: Timestamp) -> Result<(), CliError> {
     let mut contacts = Contacts::load(dir);
-    contacts.exchanges.counts_from = contacts.exchanges.counts_from.max(Some(at));
+    contacts.date_copy(entries, at);
     let stored = CONTACTS.store(dir, &contacts);
     stored.map_err(|error| CliError::file(dir, &error))
 }

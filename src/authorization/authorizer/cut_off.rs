@@ -41,6 +41,9 @@ impl Authorizer {
                 synced_at.max(exchanges.half_answered_at(&self.view.state, self.clock))
             }
             Role::ClusterNode => synced_at.max(confirmed),
+            Role::Copy if exchanges.exported_entries >= Some(self.view.head.seq) => {
+                Some(counts_from)
+            }
             Role::Copy => synced_at.max(confirmed).max(self.local.copied_at),
             // A host has `confirmed` only if it reads a database.
             Role::Host if self.confirmed.is_none() => self.informed_at(),

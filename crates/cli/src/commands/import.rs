@@ -103,7 +103,7 @@ pub fn run(
         && let Some(at) = authorizer.in_touch_at()
         && session.upstream().is_none()
     {
-        date_copy(session.ledger_dir(), at)?;
+        date_copy(session.ledger_dir(), view.head.seq, at)?;
     }
     if begun.seq == 0 && from.role() == Role::Host && !from.has(Fault::Moved) {
         warn_of_source(&import.from, session);

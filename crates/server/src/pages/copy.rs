@@ -21,6 +21,7 @@ use althing_app::copy::{self, DIR_MODE, FILE_MODE};
 const MAX_BYTES: u64 = 128 << 20;
 
 pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
+    let authorizer = asker.service.authorizer_or_last().await?;
     let checkpoint = asker.service.on_node(|node| node.checkpoint(None)).await?;
     // The confirmations have to verify under the keys of the entries that are copied.
     let end = HistoryPoint::Seq(checkpoint.head().tree.size);
@@ -30,7 +31,7 @@ pub(super) async fn download(asker: Asker) -> Result<Response, HttpError> {
     let archive = asker.read(move || {
         let service = &reader.service;
         let then = state_at(&reader, end)?;
-        let others = copy::files(&service.dir, &then.state, Some(&checkpoint))?;
+        let others = copy::files(&service.dir, &authorizer, &then.state, Some(&checkpoint))?;
         archive(&service.files, &checkpoint, &others)
     });
     let headers = [

@@ -103,7 +103,8 @@ pub(super) fn run(dir: &Path, session: &CliSession, output: &CliOutput) -> Resul
         )));
     }
     // A replica keeps only the recent stops' confirmations up to date. This fetches the others.
-    let _ = EnforcementPoints::of(node).stops_where(&node.ledger().authorizer()?, |_, _| true);
+    let authorizer = node.ledger().authorizer()?;
+    let _ = EnforcementPoints::of(node).stops_where(&authorizer, |_, _| true);
     // A member that has never recorded anything still has decisions to hand over.
     let verified = verify_any(source, session)?.map(|log| log.audit);
     let mut obstacle = None;
@@ -123,7 +124,7 @@ pub(super) fn run(dir: &Path, session: &CliSession, output: &CliOutput) -> Resul
     if let Some(verified) = &verified {
         log.export(unfinished.dir(), last_record(&log, verified, state)?)?;
     }
-    let others = copy::files(source, state, checkpoint.as_ref()).map_err(failed)?;
+    let others = copy::files(source, &authorizer, state, checkpoint.as_ref()).map_err(failed)?;
     unfinished.add(&others).map_err(failed)?;
 
     // The member should know what the auditor is going to read.

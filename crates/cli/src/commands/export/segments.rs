@@ -25,7 +25,7 @@ pub(super) fn run(
         records::run(dir, session, output)?;
     } else {
         let entries = write(dir, session, output)?;
-        date_export(dir, session)?;
+        date_export(dir, entries, session)?;
         output.note(&format!("exported {entries} entries"));
         let blocks = Installation::at(session.ledger_dir()).blocks();
         if session.upstream().is_some() && blocks.is_ok_and(|blocks| !blocks.is_empty()) {
@@ -40,12 +40,16 @@ pub(super) fn run(
 
 /// Makes an export as recent as this installation. It has no checkpoint, so its days out of touch would otherwise count
 /// from the last entry, which is old in a quiet group.
-fn date_export(dir: &Path, session: &CliSession) -> Result<(), CliError> {
+fn date_export(dir: &Path, entries: u64, session: &CliSession) -> Result<(), CliError> {
     // A ledger that this version can't replay is exported all the same.
     let Ok(authorizer) = session.authorizer() else {
         return Ok(());
     };
-    date_copy(dir, authorizer.in_touch_at().unwrap_or(authorizer.now()))
+    date_copy(
+        dir,
+        entries,
+        authorizer.in_touch_at().unwrap_or(authorizer.now()),
+    )
 }
 
 /// Verifies the ledger and writes its segment files to `dir`. Returns the number of entries.

@@ -58,9 +58,10 @@ fn an_export_of_a_quiet_ledger_allows_for_seven_days_from_the_export() {
     await_yes(&group, "c");
     group.ok("c", "export --format segments exported");
     group.ok("c", "import exported --ledger imported");
+    group.ok("c", "export --records audited");
     for (days, code) in [(6, 0), (2, 1)] {
         group.wait_days(days);
-        for copy in ["exported", "imported"] {
+        for copy in ["exported", "imported", "audited"] {
             let line = format!("check urn:m:x --ledger {copy}");
             group.run("c", &line).exits(code);
         }
@@ -71,8 +72,8 @@ fn an_export_of_a_quiet_ledger_allows_for_seven_days_from_the_export() {
 }
 
 #[test]
-fn a_command_counts_as_contact_if_its_installation_has_announced_the_address() {
-    let group = Year::begin(&["a", "b", "c"]);
+fn a_silent_hosts_exports_allow_nothing_and_a_command_from_an_announced_address_ends_the_silence() {
+    let group = Year::begin(&["a", "b", "c", "site"]);
     group.found(&["a", "b", "c"]);
     for name in ["b", "c"] {
         group.ok(name, &format!("join {}", group.url("a")));
@@ -94,6 +95,18 @@ fn a_command_counts_as_contact_if_its_installation_has_announced_the_address() {
 
     group.wait_days(8);
     eventually(|| group.run("a", "check urn:m:x").code == 1);
+    group.ok("a", "host confirm-time");
+    group.ok("a", "propose authorize-model urn:m:later --title Later");
+    for (number, form) in ["--records", "--format segments"].iter().enumerate() {
+        let exported = format!("../site/exported-{number}");
+        group.ok("a", &format!("export {form} {exported}"));
+        let imported = format!("imported-{number}");
+        group.ok("site", &format!("import {exported} --ledger {imported}"));
+        for copy in [exported, imported] {
+            let line = format!("check urn:m:x --ledger {copy}");
+            group.run("site", &line).exits(1);
+        }
+    }
     group.ok("b", "status");
     await_yes(&group, "a");
 }
