@@ -5,15 +5,14 @@
     reason = "the caller names the files, and model caches consist of symlinks"
 )]
 
+mod hashing;
 pub mod model_files;
 
-use std::collections::BTreeMap;
-use std::fs::{self, File};
-use std::io::{self, Read as _};
-use std::path::{Path, PathBuf};
+use std::fs;
+use std::io;
+use std::path::Path;
 
-use aws_lc_rs::digest;
-
+use crate::artifacts::hashing::{SizedFile, hash_files};
 use crate::artifacts::model_files::{FileList, ModelContents, ModelFiles};
 use crate::values::artifact_scope::{ARTIFACT, LAYOUT, WITH_CACHE};
 use crate::values::digest::Digest;
@@ -64,7 +63,7 @@ impl From<Digest> for Artifact {
 }
 
 impl Artifact {
-    /// Hashes a file, or all files below a folder. Symlinks to files are followed.
+    /// Hashes a file, or all files below a folder, on several cores. Symlinks to files are followed.
     ///
     /// # Errors
     /// If a file can't be read, or the folder is empty or holds anything but folders, files and symlinks to files.
@@ -81,23 +80,19 @@ impl Artifact {
         mut progress: impl FnMut(u64, u64),
     ) -> io::Result<Self> {
         let files = list_files(path.as_ref())?;
-        let (mut done, total) = (0, files.values().map(|(_, bytes)| bytes).sum());
+        let total = files.iter().map(|file| file.bytes).sum();
+        let hashes = hash_files(&files, |done| progress(done, total))?;
+
         let mut list = FileList::default();
         let mut with_cache = FileList::default();
-        for (name, (path, _)) in &files {
-            let hash = hash_file(path, |bytes| {
-                done += bytes;
-                progress(done, total);
-            });
-            let hash = match hash {
-                Err(error) if is_dispensable(name, &error) => continue,
-                hash => hash.map_err(|error| about(path, &error))?,
+        for (file, hash) in files.into_iter().zip(hashes) {
+            let Some(hash) = hash else {
+                continue;
             };
-            let hash = Digest::from_bytes(hash);
-            with_cache.0.insert(name.clone(), hash);
-            if !name.starts_with(DOWNLOAD_CACHE) {
-                list.0.insert(name.clone(), hash);
+            if !file.name.starts_with(DOWNLOAD_CACHE) {
+                list.0.insert(file.name.clone(), hash);
             }
+            with_cache.0.insert(file.name, hash);
         }
         if list.0.is_empty() {
             return Err(io::Error::other("the folder has no model files"));
@@ -173,8 +168,9 @@ impl Artifact {
 /// # Errors
 /// If the folder can't be read, or holds anything but folders, files and symlinks to files.
 pub fn file_names(folder: impl AsRef<Path>) -> io::Result<Vec<String>> {
-    let names = list_files(folder.as_ref())?.into_keys();
-    Ok(names
+    let files = list_files(folder.as_ref())?.into_iter();
+    Ok(files
+        .map(|file| file.name)
         .filter(|name| !name.is_empty() && !name.starts_with(DOWNLOAD_CACHE))
         .collect())
 }
@@ -185,14 +181,18 @@ fn is_dispensable(name: &str, error: &io::Error) -> bool {
         && (name == LOST_AND_FOUND || name.starts_with(DOWNLOAD_CACHE))
 }
 
-/// Paths and sizes by relative name. A single file has the empty name.
-fn list_files(root: &Path) -> io::Result<BTreeMap<String, (PathBuf, u64)>> {
-    let (mut files, metadata) = (BTreeMap::new(), fs::metadata(root)?);
+/// Lists the files in the order of their names.
+fn list_files(root: &Path) -> io::Result<Vec<SizedFile>> {
+    let metadata = fs::metadata(root)?;
     if metadata.is_file() {
-        files.insert(String::new(), (root.to_owned(), metadata.len()));
-        return Ok(files);
+        return Ok(vec![SizedFile {
+            name: String::new(),
+            path: root.to_owned(),
+            bytes: metadata.len(),
+        }]);
     }
 
+    let mut files = Vec::new();
     let mut folders = vec![(String::new(), root.to_owned())];
     while let Some((parent, folder)) = folders.pop() {
         let entries = match fs::read_dir(&folder) {
@@ -222,25 +222,17 @@ fn list_files(root: &Path) -> io::Result<BTreeMap<String, (PathBuf, u64)>> {
             if !target.is_file() {
                 return Err(refuse("not a regular file; move it out of the folder"));
             }
-            files.insert(format!("{parent}{name}"), (path, target.len()));
+            files.push(SizedFile {
+                name: format!("{parent}{name}"),
+                path,
+                bytes: target.len(),
+            });
         }
     }
+    files.sort_unstable_by(|one, other| one.name.cmp(&other.name));
     Ok(files)
 }
 
 fn about(path: &Path, error: &io::Error) -> io::Error {
     io::Error::new(error.kind(), format!("{}: {error}", path.display()))
-}
-
-fn hash_file(path: &Path, mut advance: impl FnMut(u64)) -> io::Result<[u8; 32]> {
-    let (mut file, mut hash) = (File::open(path)?, digest::Context::new(&digest::SHA256));
-    let mut chunk = vec![0; 1 << 20];
-    loop {
-        let read = file.read(&mut chunk)?;
-        if read == 0 {
-            return hash.finish().as_ref().try_into().map_err(io::Error::other);
-        }
-        hash.update(&chunk[..read]);
-        advance(read as u64);
-    }
 }

@@ -461,7 +461,7 @@ fn files_that_somebody_else_may_have_prepared_are_reached_through_one_module() {
     let others = [
         "storage/faulty.rs",
         "server/src/http/tls.rs",
-        "src/artifacts/mod.rs",
+        "src/artifacts/",
         "records/log/spool.rs",
     ];
     for dir in ["src", "crates/app/src", "crates/server/src"] {

@@ -413,3 +413,26 @@ fn a_bare_digest_gets_a_warning_unless_it_is_known_to_be_right() {
     let renewal = place.json("propose renew old --as ada --dry-run");
     assert_eq!(renewal["plan"]["cautions"], json!([]));
 }
+
+#[test]
+fn each_file_keeps_its_own_hash_although_they_are_hashed_in_parallel() {
+    let place = Place::empty();
+    let sizes = (0..40).map(|number| number * 7 % 40 * 20_000);
+    let files = sizes
+        .enumerate()
+        .map(|(number, size)| (format!("{number:02}"), "x".repeat(size)));
+    let files = Vec::from_iter(files);
+    for (name, content) in &files {
+        write_folder(&place, "model", &[(name, content)]);
+    }
+
+    let mut reports = Vec::new();
+    let progress = |done, total| reports.push((done, total));
+    let artifact = Artifact::read_with_progress(place.path("model"), progress).unwrap();
+    let expected = files
+        .iter()
+        .map(|(name, content)| (name.as_str(), Digest::of(content.as_bytes())));
+    assert_eq!(Vec::from_iter(artifact.files()), Vec::from_iter(expected));
+    assert!(reports.is_sorted());
+    assert_eq!(reports.last(), Some(&(15_600_000, 15_600_000)));
+}
