@@ -157,3 +157,11 @@ def test_the_lease_of_a_call_that_outlasts_its_ledger_ends_at_the_next_use(machi
     althing.use_ledger(machine.ledger)
     althing.deliver()
     assert leases() == []
+
+
+def test_a_stream_that_finishes_costs_no_note_of_its_events(machine):
+    althing.init_ledger(machine.ledger, model="forest")
+    assert list(althing.audited("forest")(lambda: iter("ab"))()) == ["a", "b"]
+    machine.run("status")
+    assert list(machine.ledger.glob("leases-v1/*.ended"))
+    assert json.loads((machine.ledger / "confirming.json").read_text())["content"]["recorded"] == {}

@@ -74,11 +74,12 @@ fn touched_at(path: &Path) -> Option<Timestamp> {
 }
 
 /// Stores a start, a renewal or an end, as of `at`. The first end counts, but a renewal overwrites one that was only
-/// inferred, since the point was alive after all.
+/// inferred, since the point was alive after all. `token` is the one that the lease depends on.
 pub(crate) fn store(
     dir: &Path,
     lease: &Lease,
     known: Option<&LeaseFile>,
+    token: Option<&LeaseToken>,
     at: Timestamp,
 ) -> io::Result<()> {
     if lease.is_recorded_call() {
@@ -97,6 +98,8 @@ pub(crate) fn store(
     let mut notes = known.map(|known| known.notes.clone()).unwrap_or_default();
     notes.is_past = false;
     notes.is_resolved &= lease.end.is_some();
+    let new_token = token.filter(|token| !notes.has_token(&token.id));
+    notes.token = new_token.cloned().or(notes.token);
     let file = LeaseFile {
         lease: lease.clone(),
         clock: Some(ClockSetting::current()),
@@ -105,7 +108,7 @@ pub(crate) fn store(
     if known.is_none_or(|known| known.lease != *lease) {
         return write(&target, &file, at);
     }
-    if known.and_then(|known| known.clock?.step_since()) != Some(0) {
+    if new_token.is_some() || known.and_then(|known| known.clock?.step_since()) != Some(0) {
         // A renewal has to succeed on a full disk. The next one tries again.
         let _ = write(&target, &file, at);
     }
@@ -270,14 +273,6 @@ pub(crate) fn resolve(dir: &Path, id: Uuid) -> io::Result<()> {
     amend(dir, id, |file| file.notes.is_resolved = true)
 }
 
-/// Stores the token with which an open lease was renewed, if that has changed.
-pub(crate) fn note_token(dir: &Path, id: Uuid, token: &LeaseToken) -> io::Result<()> {
-    if known(dir, id).is_none_or(|file| file.notes.has_token(&token.id)) {
-        return Ok(());
-    }
-    amend(dir, id, |file| file.notes.token = Some(token.clone()))
-}
-
 /// The running leases that need a token. It takes a directory, because a token must be revocable without a ledger.
 pub fn leases_of_token(dir: &Path, token: &str, now: Timestamp) -> io::Result<Vec<Lease>> {
     let mut leases = load(dir, now)?;
@@ -421,12 +416,12 @@ mod tests {
                 "context": {}, "entry": 1, "machine": "ward", "started_at": at, "term_ms": 1_000,
             });
             let lease: Lease = serde_json::from_value(lease).unwrap();
-            store(dir, &lease, None, at).unwrap();
+            store(dir, &lease, None, None, at).unwrap();
 
             thread::scope(|scope| {
                 let writer = scope.spawn(|| {
                     for _ in 0..100 {
-                        store(dir, &lease, None, at).unwrap();
+                        store(dir, &lease, None, None, at).unwrap();
                         resolve(dir, lease.id).unwrap();
                     }
                 });

@@ -159,12 +159,8 @@ async fn hold(
             for (id, wrapper) in waiting {
                 points.note_waiting(id, wrapper)?;
             }
-            points.receive(client.as_ref(), &stored, replica.as_ref(), clocks)?;
-            // The token only improves warnings, so a full disk must not fail a renewal for it.
-            if let Some(Err(error)) = lease_token.map(|token| points.note_token(&stored, &token)) {
-                tracing::debug!(%error, "the token of a lease was not stored");
-            }
-            Ok(())
+            let token = lease_token.as_ref();
+            points.receive(client.as_ref(), token, &stored, replica.as_ref(), clocks)
         })
         .await?;
 

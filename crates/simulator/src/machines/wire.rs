@@ -257,7 +257,7 @@ impl<F: Faults> HostConnection for Wire<F> {
     ) -> Result<(), HostError> {
         self.call(|node| {
             let clocks = Some((now, node.ledger().now()));
-            EnforcementPoints::of(node).receive(Some(&self.caller()), leases, report, clocks)
+            EnforcementPoints::of(node).receive(Some(&self.caller()), None, leases, report, clocks)
         })
     }
 

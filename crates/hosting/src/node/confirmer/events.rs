@@ -7,7 +7,7 @@ use uuid::Uuid;
 use crate::node::confirmations::progress::ConfirmationProgress;
 use crate::node::confirmer::StopConfirmer;
 use crate::node::{EnforcementPoints, NodeError};
-use crate::protocol::leases::Stored;
+use crate::protocol::leases::{Point, Stored};
 use crate::store::leases;
 use althing::internal::side_files::LEASES;
 use althing::{Records, State};
@@ -21,6 +21,11 @@ pub(super) fn queue_events(
     let mut queued = Vec::new();
     for stored in leases.iter().filter(|stored| stored.lease.is_recorded) {
         let lease = &stored.lease;
+        // Most calls and streams have no event, and noting them would cost four fsyncs each.
+        let has_events = lease.point == Point::Run || lease.notable_end().is_some();
+        if !has_events && !progress.recorded.contains_key(&lease.id) {
+            continue;
+        }
         let had_ended = progress.recorded.insert(lease.id, lease.end.is_some());
         if had_ended.is_none() {
             progress.unrecorded.extend(lease.start_event(state));

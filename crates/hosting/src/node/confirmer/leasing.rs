@@ -97,9 +97,21 @@ impl EnforcementPoints<'_> {
     /// this installation's when it arrived, if they are different machines.
     pub fn hold(
         &self,
-        mut lease: Lease,
+        lease: Lease,
         clocks: Option<(Timestamp, Timestamp)>,
     ) -> Result<(), NodeError> {
+        self.hold_for_client(lease, clocks, None)
+    }
+
+    /// As [`hold`](Self::hold), for a lease that was sent with `token`.
+    pub(super) fn hold_for_client(
+        &self,
+        mut lease: Lease,
+        clocks: Option<(Timestamp, Timestamp)>,
+        token: Option<&LeaseToken>,
+    ) -> Result<(), NodeError> {
+        // A replica forwards leases without their terms, and its models don't depend on its token.
+        let token = token.filter(|_| lease.end.is_none() && lease.term_ms.is_some());
         // The point has to keep the lease for the installation that has taken this one's place.
         self.node.writer.check_not_moved()?;
         if let Some(view) = self.node.directory.ledger.last_view() {
@@ -151,6 +163,7 @@ impl EnforcementPoints<'_> {
             self.node.directory.dir(),
             &lease,
             file.as_ref(),
+            token,
             last_seen.unwrap_or(now),
         )?)
     }
@@ -226,16 +239,6 @@ impl EnforcementPoints<'_> {
     /// Ends the outage of a lease, because the operator no longer needs its work.
     pub fn resolve_lease(&self, id: Uuid) -> Result<(), NodeError> {
         Ok(leases::resolve(self.node.directory.dir(), id)?)
-    }
-
-    /// Stores the token with which a client has sent its own leases.
-    pub fn note_token(&self, sent: &[Lease], token: &LeaseToken) -> Result<(), NodeError> {
-        // A replica forwards leases without their terms, and its models don't depend on its token.
-        let depends_on_token = |lease: &&Lease| lease.end.is_none() && lease.term_ms.is_some();
-        for lease in sent.iter().filter(depends_on_token) {
-            leases::note_token(self.node.directory.dir(), lease.id, token)?;
-        }
-        Ok(())
     }
 
     /// Returns whether a recent stop counts a lease that has missed two renewals, and that expires by `until`.

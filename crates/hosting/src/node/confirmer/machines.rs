@@ -13,7 +13,9 @@ use crate::node::confirmations::progress::ConfirmationProgress;
 use crate::node::confirmer::ConfirmationSigner;
 use crate::node::confirmer::StopConfirmer;
 use crate::node::{EnforcementPoints, NodeError};
-use crate::protocol::leases::{Lease, ListedReplica, Point, ReplicaReport, SILENT_REPLICA, Stop};
+use crate::protocol::leases::{
+    Lease, LeaseToken, ListedReplica, Point, ReplicaReport, SILENT_REPLICA, Stop,
+};
 use crate::protocol::role::Reason;
 use crate::protocol::versions::{OLDEST_PEER, needs_upgrade};
 use crate::store::confirmations::ENROLMENTS;
@@ -58,6 +60,7 @@ impl EnforcementPoints<'_> {
     pub fn receive(
         &self,
         client: Option<&ReplicaId>,
+        token: Option<&LeaseToken>,
         leases: &[Lease],
         report: Option<&ReplicaReport>,
         clocks: Option<(Timestamp, Timestamp)>,
@@ -72,7 +75,7 @@ impl EnforcementPoints<'_> {
             self.ensure_listed()?;
         }
         for lease in leases {
-            self.hold(lease.clone(), clocks)?;
+            self.hold_for_client(lease.clone(), clocks, token)?;
         }
 
         // Any other client is a wrapper. It asks this server for every decision, so it can't miss a stop.

@@ -105,7 +105,7 @@ mod tests {
     /// The setting that the clock had before it jumped forward by `seconds`.
     fn before_step(seconds: i64) -> ClockSetting {
         let mut setting = serde_json::to_value(ClockSetting::current()).unwrap();
-        let origin: Timestamp = serde_json::from_value(setting["origin"].take()).unwrap();
+        let origin: althing::Timestamp = serde_json::from_value(setting["origin"].take()).unwrap();
         setting["origin"] = serde_json::json!(origin.shifted(-seconds * 1_000_000));
         serde_json::from_value(setting).unwrap()
     }
