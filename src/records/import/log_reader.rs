@@ -58,6 +58,7 @@ type CallKey = (
         RecordKind,
         Option<UncertainPart>,
         Option<(u64, GrantId, bool)>,
+        Option<&'static str>,
     ),
 );
 
@@ -167,6 +168,7 @@ impl<'a> Judge<'a> {
             row.doubt.as_ref().map(|(doubt, _)| *doubt),
             row.yes
                 .map(|yes| (yes.as_of_seq, yes.grant, yes.overridden)),
+            row.person_key,
         );
 
         self.answers.index_of(
@@ -423,6 +425,8 @@ impl<'a> LogReader<'a> {
 
         row.count(report);
         let (person, key) = self.protect(row, owner, options, now, report)?;
+        let is_wanted = self.wants_erasable(options);
+        row.check_privacy(is_wanted, key.is_some(), &question.values, report);
         row.marks = row.marks.with(RecordMark::Erasable, key.is_some());
         let (at, judged) = (
             row.time.unwrap_or(submission.present),
@@ -493,6 +497,10 @@ impl<'a> LogReader<'a> {
         Ok(owner.map(|owner| owner.slot))
     }
 
+    fn wants_erasable(&self, options: &LogOptions) -> bool {
+        options.is_erasable() || self.settings.erasable
+    }
+
     /// Returns a row's pseudonym and the key that its content is encrypted under, if any.
     fn protect(
         &mut self,
@@ -502,7 +510,6 @@ impl<'a> LogReader<'a> {
         now: Timestamp,
         report: &mut LogReport,
     ) -> Result<(Option<Digest>, Option<PersonKey>), RecordsError> {
-        let is_wanted = options.is_erasable() || self.settings.erasable;
         let person = row.get(Person).map(unquoted);
         let inherited = owner.map(|slot| self.persons.key_in(slot)).transpose()?;
         let is_about_erased = matches!(inherited, Some(None));
@@ -548,7 +555,7 @@ impl<'a> LogReader<'a> {
                 (Some(pseudonym), Some(key))
             }
             // The span that names the person may arrive later, when this record can no longer be linked to them.
-            None if is_wanted && row.is_span() => {
+            None if self.wants_erasable(options) && row.is_span() => {
                 (None, Some(PersonKey::random(PersonKey::NO_SLOT)?))
             }
             None => (None, inherited.flatten()),
@@ -557,7 +564,6 @@ impl<'a> LogReader<'a> {
         if key.is_some() {
             self.settings.note_erasable(self.ledger)?;
         }
-        row.check_privacy(is_wanted, key.is_some(), report);
         Ok((pseudonym, key))
     }
 }
@@ -598,7 +604,7 @@ fn judge(
             tool: json(row.get(Tool).map(name)),
             version: json(row.get(Version).map(name)),
         },
-        hidden_context: Marks::default().encode(&hidden),
+        hidden_context: Marks::default().encode(&hidden.without(row.person_key.as_slice())),
         reason: judgement.map(|judgement| judgement.reason),
         is_unjudged: ruling.marks.has(RecordMark::Unjudged),
         unavailable: ruling.unavailable,

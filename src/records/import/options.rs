@@ -20,6 +20,7 @@ use super::paths::{is_named, step};
 use super::repeats::{Repeats, Route};
 use super::row::Row;
 use super::row_context::ContextReader;
+use super::subject_keys::RowValues;
 use super::subjects::name_of;
 use super::times::{Offsets, TimeReader};
 use crate::authorization::Authorizer;
@@ -363,8 +364,8 @@ impl LogOptions {
     pub fn inspect(&self, lines: &[u8], state: &State, now: Timestamp) -> LogReport {
         let mut contexts = ContextReader::new(self, state, now);
         self.each_call(lines, now, |row, report| {
-            contexts.read(row, report)?;
-            self.count_unwritten(row, report);
+            let question = contexts.read(row, report)?;
+            self.count_unwritten(row, &question.values, report);
             Some(())
         })
     }
@@ -377,7 +378,7 @@ impl LogOptions {
         self.each_call(lines, authorizer.now(), |row, report| {
             let kind = row.kind;
             let question = contexts.read(row, report)?;
-            self.count_unwritten(row, report);
+            self.count_unwritten(row, &question.values, report);
             if kind.is_judged() {
                 let group = judge.explain(kind, row, &question, report);
                 report.unjudged += u64::from(group.reason == "unjudged");
@@ -387,10 +388,10 @@ impl LogOptions {
         })
     }
 
-    fn count_unwritten(&self, row: &Row<'_>, report: &mut LogReport) {
+    fn count_unwritten(&self, row: &Row<'_>, context: &RowValues, report: &mut LogReport) {
         let is_encrypted = row.get(LogMember::Person).is_some();
         row.count(report);
-        row.check_privacy(self.is_erasable(), is_encrypted, report);
+        row.check_privacy(self.is_erasable(), is_encrypted, context, report);
     }
 
     /// Calls `see` with each call in some JSON Lines. `see` returns `None` for a call that it leaves out.

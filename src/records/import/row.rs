@@ -108,6 +108,8 @@ pub(crate) struct Row<'a> {
     pub(crate) is_name_an_alias: bool,
     /// The person in a field that the mapping drops or hashes. An erasure still applies to the row.
     pub(crate) hidden_person: Option<Cow<'a, str>>,
+    /// The key of the given context that names the person. The record has a pseudonym in its place.
+    pub(crate) person_key: Option<&'static str>,
     /// The indexes of the top-level fields that leave the output, by role.
     taken: [usize; 8],
     filter: Filter<'a>,
@@ -173,6 +175,7 @@ impl<'a> Row<'a> {
             marks: Marks::default(),
             doubt: None,
             yes: None,
+            person_key: None,
             is_malformed: false,
             is_withheld: false,
         }
@@ -451,10 +454,12 @@ impl<'a> Row<'a> {
             && field.is_some_and(|field| is_named(&field.name, &["user", "user_id"]))
     }
 
-    /// Gives the row a person, unless it names one itself.
-    pub(crate) fn add_person(&mut self, name: &str) {
-        let json = || serde_json::Value::from(name).to_string().into();
-        self.values[Person as usize].get_or_insert_with(json);
+    /// Gives the row the person that a key of the context names, unless it names one itself.
+    pub(crate) fn add_person(&mut self, key: &'static str, name: &str) {
+        if self.get(Person).is_none() {
+            self.values[Person as usize] = Some(serde_json::Value::from(name).to_string().into());
+            self.person_key = Some(key);
+        }
     }
 
     /// Leaves the field with the person in the output.

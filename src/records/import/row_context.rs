@@ -16,7 +16,7 @@ use super::subjects::{KnownNames, NameStanding};
 use super::times::Precision;
 use super::unmapped_names::{self, UnmappedName};
 use crate::authorization::Authorizer;
-use crate::records::privacy::context::person_in;
+use crate::records::privacy::context::person_with_key;
 use crate::records::usage::judgement::question;
 use crate::records::{
     EventKind, LogMember, LogOptions, LogReport, RecordEvent, RecordKind, RecordMark,
@@ -494,9 +494,9 @@ impl<'a> ContextReader<'a> {
 
         let is_named = |key: &_| question.keys.was_read(key, Timestamp::MAX);
         if self.options.mapping.is_none()
-            && let Some(person) = person_in(&self.options.context, is_named)
+            && let Some((key, person)) = person_with_key(&self.options.context, is_named)
         {
-            row.add_person(person);
+            row.add_person(key, person);
         }
         if let Some(intervals) = &mut self.intervals {
             if row.precision != Precision::EXACT {

@@ -12,9 +12,17 @@ const PERSON_KEYS: [&str; 4] = ["patient", "patient_id", "user", "user_id"];
 
 /// Returns the person in a context. `is_named` says whether a grant names a key.
 pub fn person_in(context: &Context, is_named: impl Fn(&ScopeKey) -> bool) -> Option<&str> {
-    PERSON_KEYS.iter().find_map(|name| {
-        let key = context.keys().find(|key| key.as_str() == *name)?;
-        context.get(key).filter(|_| !is_named(key))
+    person_with_key(context, is_named).map(|(_, person)| person)
+}
+
+/// As [`person_in`], with the key first.
+pub(crate) fn person_with_key(
+    context: &Context,
+    is_named: impl Fn(&ScopeKey) -> bool,
+) -> Option<(&'static str, &str)> {
+    PERSON_KEYS.into_iter().find_map(|name| {
+        let key = context.keys().find(|key| key.as_str() == name)?;
+        Some((name, context.get(key).filter(|_| !is_named(key))?))
     })
 }
 

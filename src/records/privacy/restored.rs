@@ -83,6 +83,9 @@ pub(crate) fn check(ledger: &Path, wait: LockTimeout) -> Result<Vec<String>, Rec
 
 /// Counts the persons whose keys are missing, although they were not forgotten.
 pub(crate) fn count_lost_keys(ledger: &Path) -> Result<u64, RecordsError> {
+    if let Err(RecordsError::None(_)) = reader(ledger) {
+        return Ok(0);
+    }
     let settings = Settings::stored(ledger)?.map_or_else(|| Settings::of_records(ledger), Ok)?;
     if settings.is_export {
         return Ok(0);

@@ -2,11 +2,13 @@
 
 use std::borrow::Cow;
 
-use super::{Row, SEARCHED_ROWS};
+use super::{LoggedField, Row, SEARCHED_ROWS};
 use crate::records::import::hashed_text::{has_text, hash_in, is_quoted_figure, line_without_text};
 use crate::records::import::layout::INPUT_NAMES;
+use crate::records::import::log_line::unquoted;
 use crate::records::import::paths;
 use crate::records::import::report::{Problem, excerpt};
+use crate::records::import::subject_keys::RowValues;
 use crate::records::{LogMember, LogReport, RecordKind, RecordMark};
 
 /// The most fields that one warning names.
@@ -18,6 +20,7 @@ impl Row<'_> {
         &self,
         wants_erasable: bool,
         is_encrypted: bool,
+        context: &RowValues,
         report: &mut LogReport,
     ) {
         if self.is_event() || self.is_withheld {
@@ -31,7 +34,7 @@ impl Row<'_> {
             return;
         }
         self.check_dropped_output(report);
-        self.check_hashed_fields(report);
+        self.check_hashed_fields(context, report);
         if is_encrypted {
             if self.marks.has(RecordMark::Authored) {
                 report.note(Problem::Readable, "user", || {
@@ -111,8 +114,8 @@ impl Row<'_> {
         }
     }
 
-    /// Names the fields that are stored only as hashes, apart from the usual inputs.
-    fn check_hashed_fields(&self, report: &mut LogReport) {
+    /// Names the fields that are stored only as hashes, apart from the usual inputs and those that `context` keeps.
+    fn check_hashed_fields(&self, context: &RowValues, report: &mut LogReport) {
         if self.hashed.is_none() || self.yes.is_some() {
             return;
         }
@@ -128,11 +131,12 @@ impl Row<'_> {
 
         let stored = || (0..self.fields.len()).filter(|index| !self.taken.contains(index));
         let is_lost = |index: &usize| {
-            let name = &self.fields[*index].name;
+            let LoggedField { name, value, .. } = &self.fields[*index];
             let mut removed = self.filter.remove.iter();
             self.hides(*index)
                 && !paths::is_named(name, &INPUT_NAMES)
                 && !removed.any(|path| paths::step(path, name) == Some(""))
+                && context.iter().all(|(_, kept)| *kept != unquoted(value))
         };
         if !stored().any(|index| is_lost(&index)) {
             return;

@@ -113,6 +113,8 @@ fn a_user_in_the_context_is_the_person_unless_a_grant_names_that_key() {
     let context = "--context patient_id=anna --context user_id=lind";
     pipe(&place, r#"{"output":"sepsis"}"#, context);
     pipe(&place, r#"{"person":"bo","output":"well"}"#, context);
+    let own = place.json("records find --person anna");
+    assert_eq!(own["context"], json!({"user_id": "lind"}));
     assert_eq!(place.json("records forget anna")["erased"], 1);
     let segment = place.path("althing-ledger/records/ledger/00000000000000000001.jsonl");
     let stored = fs::read_to_string(segment).unwrap();
@@ -214,4 +216,12 @@ fn a_search_outlasts_a_pruning_and_no_context_does() {
     let counts = fs::read_to_string(place.path("althing-ledger/records/uses.json")).unwrap();
     let kept = [0, 1, 2].map(|month| counts.contains(&format!("secret-{month}")));
     assert_eq!(kept, [false, false, true]);
+}
+
+#[test]
+fn a_ledger_without_records_is_backed_up_also_after_a_restore() {
+    let place = Place::founded();
+    place.ok("backup first.tar.gz");
+    place.ok("restore first.tar.gz --ledger test --state test-state");
+    place.ok("backup second.tar.gz --ledger test --state test-state");
 }
