@@ -194,6 +194,7 @@ pub mod records {
     pub use crate::records::log::spool::{spooled_files, spooled_leases, spooled_requests};
     pub use crate::records::log::verifying::ReviewOptions;
     pub use crate::records::privacy::context::{person_in, without_persons};
+    pub use crate::records::privacy::mentions::Mentions;
     pub use crate::records::privacy::persons::{FORGOTTEN, is_same_person};
     pub use crate::records::usage::assessment::lifetime::Overrun;
     pub use crate::records::usage::covering::CoveringGrant;

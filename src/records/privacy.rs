@@ -7,6 +7,7 @@ pub(crate) mod context;
 pub(crate) mod erasures;
 pub(crate) mod follow_ups;
 mod key_file;
+pub(crate) mod mentions;
 pub(crate) mod persons;
 mod recent_keys;
 pub(crate) mod restored;

@@ -8,6 +8,7 @@ use super::book::{RecordBook, check_directory, records_dir};
 use super::deletion::despite_pruning;
 use super::naming;
 use super::restores::Restores;
+use super::search::has_any;
 use super::settings::Settings;
 use super::verifying::{ReviewOptions, verify_chain};
 use crate::records::import::spelling;
@@ -199,6 +200,34 @@ impl RecordLog {
         &self,
         query: &RecordQuery,
         person: Option<&str>,
+        see: impl FnMut(&OpenedRecord<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        self.search_lines(query, person, |_| true, see)
+    }
+
+    /// As [`search`](Self::search), for the records that have `hash`, as their own or as that of an input.
+    #[doc(hidden)]
+    pub fn search_hash<E: From<RecordsError>>(
+        &self,
+        query: &RecordQuery,
+        person: Option<&str>,
+        hash: Digest,
+        mut see: impl FnMut(&OpenedRecord<'_>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let may_have_hash = has_any(&[&hash.to_string(), RecordMark::Erasable.name()]);
+        self.search_lines(query, person, may_have_hash, |record| {
+            if record.stored().line.entry_hash == hash || record.has_input(hash) {
+                see(record)?;
+            }
+            Ok(())
+        })
+    }
+
+    fn search_lines<E: From<RecordsError>>(
+        &self,
+        query: &RecordQuery,
+        person: Option<&str>,
+        may_be_wanted: impl Fn(&[u8]) -> bool,
         mut see: impl FnMut(&OpenedRecord<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         check_directory(&self.ledger)?;
@@ -210,7 +239,7 @@ impl RecordLog {
 
         let is_export = self.is_export();
         let mut keys = None;
-        query.search_fields(&self.ledger, &pseudonyms, |record| {
+        query.search_fields(&self.ledger, &pseudonyms, may_be_wanted, |record| {
             let record = match is_export {
                 true => OpenedRecord::without_keys(record),
                 false => self.open_with(record, &mut keys)?,
@@ -265,9 +294,7 @@ impl RecordLog {
         now: Timestamp,
     ) -> Result<bool, RecordsError> {
         check_directory(&self.ledger)?;
-        let until = crate::records::privacy::persons::erased_until(&self.ledger, person, now);
-        let mut book = RecordBook::open(&self.ledger, wait)?;
-        erasures::erase(&self.ledger, &mut book, person, (now, until))
+        erasures::erase(&self.ledger, person, wait, now)
     }
 }
 

@@ -51,23 +51,30 @@ impl RecordQuery {
         ledger: &Path,
         mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
-        self.search_fields(ledger, self.person.as_slice(), |record| {
-            let has_text = |text: &String| {
-                !record.has(RecordMark::Erasable) && spelling::contains(&record.output(), text)
-            };
-            if self.text.as_ref().is_none_or(has_text) {
-                see(record)
-            } else {
-                Ok(())
-            }
-        })
+        self.search_fields(
+            ledger,
+            self.person.as_slice(),
+            |_| true,
+            |record| {
+                let has_text = |text: &String| {
+                    !record.has(RecordMark::Erasable) && spelling::contains(&record.output(), text)
+                };
+                if self.text.as_ref().is_none_or(has_text) {
+                    see(record)
+                } else {
+                    Ok(())
+                }
+            },
+        )
     }
 
-    /// Applies every condition except the text. `persons` are the pseudonyms of one person, if any.
+    /// Applies every condition except the text. `persons` are the pseudonyms of one person, if any. A line that
+    /// fails `may_be_wanted` is not parsed.
     pub(crate) fn search_fields<E: From<RecordsError>>(
         &self,
         ledger: &Path,
         persons: &[Digest],
+        may_be_wanted: impl Fn(&[u8]) -> bool,
         mut see: impl FnMut(&StoredRecord<'_>) -> Result<(), E>,
     ) -> Result<(), E> {
         let mut last_seen = 0;
@@ -78,7 +85,9 @@ impl RecordQuery {
             };
 
             let wanted = WantedFields::of(self, persons, &files)?;
-            scan(&files, has_any(&wanted.needles()), |record| {
+            let has_needle = has_any(&wanted.needles());
+            let may_match = |line: &[u8]| has_needle(line) && may_be_wanted(line);
+            scan(&files, may_match, |record| {
                 let is_in_time = self.since.is_none_or(|it| it <= record.happened_at)
                     && self.until.is_none_or(|it| record.happened_at < it);
                 if is_in_time && record.line.seq > last_seen && wanted.are_in(record) {

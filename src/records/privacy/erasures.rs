@@ -7,11 +7,13 @@ use std::path::Path;
 use super::persons::{PersonKey, PersonKeys};
 use super::tombstones::Tombstone;
 use crate::records::log::book::RecordBook;
+use crate::records::log::deletion::despite_pruning;
 use crate::records::log::search::{has_any, reader, scan};
 use crate::records::log::settings::Settings;
 use crate::records::{EventKind, RecordEvent, RecordsError, StoredRecord};
+use crate::storage::LockTimeout;
 use crate::values::digest::Digest;
-use crate::values::time::Timestamp;
+use crate::values::time::{Seconds, Timestamp};
 
 /// A recorded erasure.
 pub(crate) struct Erasure {
@@ -46,13 +48,27 @@ impl Erasure {
 /// Destroys a person's keys and records that. Returns whether there were any.
 pub(crate) fn erase(
     ledger: &Path,
-    book: &mut RecordBook,
     person: &str,
-    (now, until): (Timestamp, Timestamp),
+    wait: LockTimeout,
+    now: Timestamp,
 ) -> Result<bool, RecordsError> {
-    let (keys, stones) = destroy(ledger, person, until)?;
+    // This reads the whole log, so it comes before the lock. An erasure in between stores its own tombstones.
+    let mut found = Found {
+        until: now,
+        tombstones: Vec::new(),
+    };
+    // Damaged records must not prevent an erasure.
+    let _ = found.search(ledger, person, now);
+
+    let mut book = RecordBook::open(ledger, wait)?;
+    let mut keys = PersonKeys::open(ledger, true)?;
+    // Recover lost tombstones first, or the new tombstone's higher number would hide the gap.
+    let _ = add_lost(found.tombstones, &mut keys);
+    let last = Settings::load(ledger).map_or(0, |settings| settings.last_erasure);
+    let stones = keys.destroy(person, found.until, last)?;
+
     let event = RecordEvent::new(EventKind::Erased, now).with_detail(encode(&stones, &keys));
-    event.write(book, now)?;
+    event.write(&mut book, now)?;
     let settings = Settings {
         last_erasure: keys.applied(),
         ..Settings::load_for_writing(ledger)?
@@ -61,19 +77,39 @@ pub(crate) fn erase(
     Ok(stones.iter().any(|stone| stone.slot != PersonKey::NO_SLOT))
 }
 
-/// Destroys a person's keys, and returns the key file and the new tombstones. The caller holds the write lock.
-pub(crate) fn destroy(
-    ledger: &Path,
-    person: &str,
+/// What an erasure needs from the records.
+struct Found {
+    /// The time that it has to cover. A source whose clock or time zone is ahead can have dated the person's rows later
+    /// than now, though not by more than a day.
     until: Timestamp,
-) -> Result<(PersonKeys, Vec<Tombstone>), RecordsError> {
-    let mut keys = PersonKeys::open(ledger, true)?;
-    // Recover lost tombstones first, or the new tombstone's higher number would hide the gap. Ignore a failure, because
-    // damaged records must not prevent an erasure.
-    let _ = recover(ledger, &mut keys);
-    let last = Settings::load(ledger).map_or(0, |settings| settings.last_erasure);
-    let stones = keys.destroy(person, until, last)?;
-    Ok((keys, stones))
+    /// Those of earlier erasures.
+    tombstones: Vec<Tombstone>,
+}
+
+impl Found {
+    fn search(&mut self, ledger: &Path, person: &str, now: Timestamp) -> Result<(), RecordsError> {
+        let mut keys = PersonKeys::open(ledger, false)?;
+        let pseudonyms = Vec::from_iter(keys.pseudonyms(person)?.iter().map(Digest::to_string));
+        let mut needles = Vec::from_iter(pseudonyms.iter().map(String::as_str));
+        needles.push(EventKind::Erased.name());
+        let has_needle = has_any(&needles);
+        // A damaged record must not hide the erasures after it.
+        let is_wanted = |line: &[u8]| has_needle(line) && StoredRecord::read(line).is_ok();
+
+        despite_pruning(ledger, || {
+            self.tombstones.clear();
+            scan(&reader(ledger)?, is_wanted, |record| {
+                self.tombstones.extend(tombstones_in(record, &keys));
+                let is_own = |name: &str| pseudonyms.iter().any(|own| name.contains(own));
+                if record.person.is_some_and(is_own)
+                    && record.happened_at < now.saturating_add(Seconds::DAY)
+                {
+                    self.until = self.until.max(record.happened_at);
+                }
+                Ok(())
+            })
+        })
+    }
 }
 
 /// Opens the keys for recording. It fails if tombstones are missing and can't be recovered, because erased rows would
@@ -92,17 +128,25 @@ pub(crate) fn keys_for_writing(
 }
 
 /// Adds and applies the recorded tombstones that the file lacks. The caller holds the write lock.
-pub(crate) fn recover(ledger: &Path, keys: &mut PersonKeys) -> Result<(), RecordsError> {
+pub(super) fn recover(ledger: &Path, keys: &mut PersonKeys) -> Result<(), RecordsError> {
     let files = match reader(ledger) {
         Err(RecordsError::None(_)) => return Ok(()),
         files => files?,
     };
-    let mut lost = Vec::new();
+    let mut recorded = Vec::new();
     scan::<RecordsError>(&files, has_any(&[EventKind::Erased.name()]), |record| {
-        let erasure = Erasure::event_of(record).map(|event| Erasure::read(&event, keys));
-        lost.extend(erasure.into_iter().flat_map(|erasure| erasure.tombstones));
+        recorded.extend(tombstones_in(record, keys));
         Ok(())
     })?;
+    add_lost(recorded, keys)
+}
+
+fn tombstones_in(record: &StoredRecord<'_>, keys: &PersonKeys) -> Vec<Tombstone> {
+    let erasure = Erasure::event_of(record).map(|event| Erasure::read(&event, keys));
+    erasure.map(|it| it.tombstones).unwrap_or_default()
+}
+
+fn add_lost(mut lost: Vec<Tombstone>, keys: &mut PersonKeys) -> Result<(), RecordsError> {
     lost.retain(|stone| !keys.tombstones().has(stone));
     if lost.is_empty() {
         return Ok(());

@@ -12,12 +12,12 @@ use super::key_file::KeyFile;
 use super::recent_keys::RecentKeys;
 use super::tombstones::{Tag, Tombstone, Tombstones};
 use crate::keys::secret::SecretError;
+use crate::records::RecordsError;
 use crate::records::import::spelling;
 use crate::records::log::book::records_dir;
-use crate::records::{RecordQuery, RecordsError};
 use crate::storage::files;
 use crate::values::digest::Digest;
-use crate::values::time::{Seconds, Timestamp};
+use crate::values::time::Timestamp;
 
 /// Stands for a forgotten person in a row that has yet to arrive, so that the row and its follow-ups are erased.
 pub const FORGOTTEN: &str = "(forgotten)";
@@ -37,27 +37,6 @@ pub fn pseudonym(ledger: &Path, person: &str) -> Result<Option<Digest>, RecordsE
         .pseudonyms(person)?
         .first()
         .copied())
-}
-
-/// Returns the time that an erasure at `now` has to cover. A source whose clock or time zone is ahead can have dated a
-/// person's rows later than that, though not by more than a day.
-pub(crate) fn erased_until(ledger: &Path, person: &str, now: Timestamp) -> Timestamp {
-    let query = RecordQuery {
-        since: Some(now),
-        until: Some(now.saturating_add(Seconds::DAY)),
-        ..RecordQuery::default()
-    };
-    let mut latest = now;
-    let pseudonyms =
-        PersonKeys::open(ledger, false).and_then(|mut keys| Ok(keys.pseudonyms(person)?));
-    if let Some(pseudonyms) = pseudonyms.ok().filter(|found| !found.is_empty()) {
-        // Damaged records must not prevent an erasure.
-        let _ = query.search_fields::<RecordsError>(ledger, &pseudonyms, |record| {
-            latest = latest.max(record.happened_at);
-            Ok(())
-        });
-    }
-    latest
 }
 
 /// The keys of persons. A writer reopens them each time it takes the write lock, because another process may have

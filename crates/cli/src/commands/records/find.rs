@@ -229,15 +229,18 @@ impl<'a> Selection<'a> {
                 Assessor::new(state, &selected.retractions)
                     .with_clock_offsets(&selected.clock_offsets)
             });
-            selected.log.search(&self.query, self.person, |record| {
-                let line = &record.stored().line;
-                let has_hash = |hash| hash == line.entry_hash || record.has_input(hash);
-                if line.seq > selected.last || !self.hash.is_none_or(has_hash) {
+            let show = |record: &OpenedRecord<'_>| {
+                if record.stored().line.seq > selected.last {
                     return Ok(());
                 }
                 is_found = true;
                 see(self.json(selected, record, assessor.as_mut()), record)
-            })?;
+            };
+            let log = &selected.log;
+            match self.hash {
+                Some(hash) => log.search_hash(&self.query, self.person, hash, show)?,
+                None => log.search(&self.query, self.person, show)?,
+            }
         }
 
         match self.hash {

@@ -2,7 +2,6 @@
 
 mod unreached;
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
 use clap::Args;
@@ -13,7 +12,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::Digest;
+use althing::internal::records::Mentions;
 use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
 use althing_hosting::internal::forget_spooled;
 use althing_views::layout::{Text, escaped, plural};
@@ -153,9 +152,13 @@ pub fn run(
         })?;
     }
 
+    report.name_hash = Mentions::hash_of(person.trim()).to_string();
     for dir in &dirs {
-        count_mentions(&RecordLog::at(dir), person.trim(), &mut report)
-            .map_err(|error| error.hint("the person's keys were destroyed before this error"))?;
+        let mentions = Mentions::count(&RecordLog::at(dir), person.trim()).map_err(|error| {
+            CliError::from(error).hint("the person's keys were destroyed before this error")
+        })?;
+        report.in_clear += mentions.in_clear;
+        report.hashed += mentions.hashed;
     }
 
     if let Some(dir) = session.memory().dir()
@@ -200,37 +203,4 @@ fn no_person(message: impl Into<String>, unreached: &Unreached) -> CliError {
     let mut error = CliError::new(ExitReason::Failure, "records.no-person", message.into());
     error.causes.extend(unreached.sentences());
     error
-}
-
-/// Counts the records that have a name in their output or as a value of their context, and those that have its hash.
-fn count_mentions(log: &RecordLog, name: &str, report: &mut ForgetReport) -> Result<(), CliError> {
-    let mut numbers = BTreeSet::new();
-    let in_output = RecordQuery {
-        text: Some(name.to_owned()),
-        ..RecordQuery::default()
-    };
-    log.search::<CliError>(&in_output, None, |record| {
-        if record.stored().event().is_none() {
-            numbers.insert(record.stored().line.seq);
-        }
-        Ok(())
-    })?;
-
-    let quoted = serde_json::json!(name).to_string();
-    let hash = Digest::of(quoted.as_bytes());
-    report.name_hash = hash.to_string();
-    log.search::<CliError>(&RecordQuery::default(), None, |record| {
-        report.hashed += usize::from(record.has_input(hash));
-        let line = record.stored().line;
-        if line.data.contains(&quoted)
-            && let Ok(data) = serde_json::from_str::<serde_json::Value>(line.data)
-            && let Some(context) = data["context"].as_object()
-            && context.values().any(|value| value == name)
-        {
-            numbers.insert(line.seq);
-        }
-        Ok(())
-    })?;
-    report.in_clear += numbers.len();
-    Ok(())
 }
