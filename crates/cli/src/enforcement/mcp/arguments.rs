@@ -446,7 +446,7 @@ pub fn states(context: &Context, limit: &str) -> bool {
 }
 
 pub fn is_for(limit: &str, name: &str) -> bool {
-    [limit, limited(limit)].contains(&folded(name).as_str())
+    [limit, limited(limit)].contains(&&*folded(name))
 }
 
 /// Refuses string arguments with JSON that could hide a limited value. Servers may parse a string as JSON, unless the
@@ -514,13 +514,17 @@ fn collect_named(
 pub fn largest(values: BTreeSet<String>) -> Option<String> {
     let size = |value: &str| {
         let size = value.parse().ok().filter(|size: &f64| *size >= 0.0);
-        let size = size.unwrap_or(f64::INFINITY);
-        // Break ties with a scope's exact comparison, because 100 and 100.000000000000000001 are the same float.
-        let (mut scope, mut context) = (Scope::unrestricted(), Context::default());
-        let is_whole = scope.allow("max_n", &size.to_string()).is_ok()
-            && context.set("n", value).is_ok()
-            && scope.admits(&context);
-        (size.abs().to_bits(), !is_whole)
+        size.unwrap_or(f64::INFINITY)
     };
-    values.into_iter().max_by_key(|value| size(value))
+    let most = values.iter().map(|value| size(value)).reduce(f64::max)?;
+
+    // Break ties with a scope's exact comparison, because 100 and 100.000000000000000001 are the same float.
+    let is_whole = |value: &str| {
+        let (mut scope, mut context) = (Scope::unrestricted(), Context::default());
+        scope.allow("max_n", &size(value).to_string()).is_ok()
+            && context.set("n", value).is_ok()
+            && scope.admits(&context)
+    };
+    let tied = values.into_iter().filter(|value| size(value) >= most);
+    tied.max_by_key(|value| !is_whole(value))
 }

@@ -1,5 +1,6 @@
 //! Strict parsing of a client's JSON-RPC message. Anything that a server might parse differently is refused.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -115,9 +116,13 @@ pub fn items(array: &RawValue) -> Result<Vec<&RawValue>, String> {
 
 /// Normalizes a key for comparison. Uppercases it first, so that `ſ` matches `s` as in Go, and cuts it at NUL, as C
 /// parsers do.
-pub fn folded(key: &str) -> String {
+pub fn folded(key: &str) -> Cow<'_, str> {
+    let is_folded = |byte: u8| byte.is_ascii_graphic() && !byte.is_ascii_uppercase();
+    if key.bytes().all(is_folded) {
+        return Cow::Borrowed(key);
+    }
     let key = key.split('\0').next().unwrap_or_default();
-    key.to_uppercase().to_lowercase()
+    Cow::Owned(key.to_uppercase().to_lowercase())
 }
 
 /// Refuses duplicate keys, and keys that differ only in case, at any depth.
@@ -174,7 +179,7 @@ impl<'de> Visitor<'de> for UniqueKeys {
     fn visit_map<A: MapAccess<'de>>(self, mut fields: A) -> Result<Self, A::Error> {
         let mut seen = BTreeSet::new();
         while let Some((key, Self)) = fields.next_entry::<String, Self>()? {
-            if !seen.insert(folded(&key)) {
+            if !seen.insert(folded(&key).into_owned()) {
                 return Err(de::Error::custom(format!(
                     "the key {key:?} occurs twice, ignoring case"
                 )));
