@@ -3,6 +3,7 @@
 import os
 import ssl
 import time
+from contextlib import suppress
 from datetime import datetime, timedelta, timezone
 from functools import lru_cache
 from hashlib import sha256
@@ -16,7 +17,7 @@ from ._interruptions import reraise_if_callers
 from ._private import NotStarted, PrivateServer
 from ._settings import state_root
 from ._tls import tls_context
-from ._transport import Request, exchange
+from ._transport import NoKeptConnection, Request, exchange
 
 LEASES = "/v1/leases"
 
@@ -26,6 +27,9 @@ _timed_out_at: dict[str, float] = {}
 """When a request last timed out, for the addresses that have not answered since."""
 
 _private: PrivateServer | None = None
+
+_owners: dict[tuple[str, str], tuple[SplitResult, str]] = {}
+"""Where the owner's token was last sent, and that token, by state directory and address."""
 
 
 class NotAllowed(PermissionError):
@@ -218,23 +222,38 @@ def _exchange(method: str, target: str, line: str | None) -> tuple[int, dict[str
             raise Rejected("ALTHING_TOKEN: expected only the token, in printable ASCII on one line")
         return _send(_url(), token, method, target, line)
 
-    status, answer = _send_as_owner(method, target, line)
+    place = _private.state if _private else state_root(), address()
+    # A kept connection still leads to the server that was tested when it was opened.
+    if known := _owners.get(place):
+        with suppress(NoKeptConnection):
+            status, answer = _send(*known, method, target, line, may_connect=False)
+            if status != 401:
+                return status, answer
+
+    status, answer = _send_as_owner(place, method, target, line)
     # The server may have restarted with a new token. It has done nothing, so a repeat is safe.
     if status == 401:
-        return _send_as_owner(method, target, line)
+        return _send_as_owner(place, method, target, line)
     return status, answer
 
 
-def _send_as_owner(method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
-    url, token = _owner.find(_private.state if _private else state_root(), _url())
+def _send_as_owner(place: tuple[str, str], method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
+    state, _ = place
+    url, token = _owner.find(state, _url())
+    if token:
+        _owners[place] = url, token
+    else:
+        _owners.pop(place, None)
     return _send(url, token, method, target, line)
 
 
-def _send(url: SplitResult, token: str, method: str, target: str, line: str | None) -> tuple[int, dict[str, Any]]:
+def _send(
+    url: SplitResult, token: str, method: str, target: str, line: str | None, may_connect: bool = True
+) -> tuple[int, dict[str, Any]]:
     # The point tells the server that a lease may follow its yes only after a moment.
     headers = {"Content-Type": "application/json", "X-Althing-Point": "python"}
     if token:
         headers |= {"X-Althing-Token": token} if target.startswith("/v1/gate") else {"Authorization": f"Bearer {token}"}
     context = _authorities() if url.scheme == "https" else None
-    response = exchange(url.netloc, context, Request(method, url.path + target, line, headers))
+    response = exchange(url.netloc, context, Request(method, url.path + target, line, headers, token, may_connect))
     return response.status, {"detail": response.reason} if response.document is None else response.document

@@ -39,7 +39,7 @@ def _complete(typed: str) -> str:
     url = typed.strip().rstrip("/") or "http://127.0.0.1:8460"
     if "@" in url:  # A password in a malformed URL can hold any character.
         return f"***@{url.rpartition('@')[2]}"
-    if "://" in url:
+    if "://" in typed:
         return url
     authority = url.partition("/")[0]
     host = authority[1:].partition("]")[0] if authority.startswith("[") else authority.partition(":")[0]

@@ -26,6 +26,13 @@ class Request(NamedTuple):
     path: str
     body: str | None
     headers: dict[str, str]
+    token: str
+    """The one in the headers."""
+    may_connect: bool
+
+
+class NoKeptConnection(Exception):
+    """A request that may not connect found no connection that works."""
 
 
 class Response(NamedTuple):
@@ -37,10 +44,13 @@ class Response(NamedTuple):
 
 def exchange(host: str, context: ssl.SSLContext | None, request: Request) -> Response:
     """Sends a request to a host and port, with TLS if there is a context."""
-    # A connection does not outlive the authorities that it was verified against.
-    destination = host, context, time.monotonic() // RECONNECT_SECONDS
+    # A connection does not outlive the authorities that it was verified against. One that was opened without the
+    # owner's token may lead to a stranger.
+    destination = host, context, request.token, time.monotonic() // RECONNECT_SECONDS
     if (kept := _idle.take(destination)) and (response := _try_kept(kept, destination, request)):
         return response
+    if not request.may_connect:
+        raise NoKeptConnection
     if context:
         return _send(HTTPSConnection(host, context=context), destination, request, TIMEOUT)
     return _send(HTTPConnection(host), destination, request, TIMEOUT)

@@ -13,7 +13,7 @@ from conftest import Ledger
 from support.waiting import TIMEOUT_SECONDS, wait_until
 
 import althing_ledger as althing
-from althing_ledger import _server
+from althing_ledger import _idle, _server
 
 
 @pytest.fixture
@@ -111,6 +111,16 @@ def test_a_token_that_ends_on_the_way_is_read_again(
 
     monkeypatch.setattr(_server._owner, "find", restart_after_finding)
     assert call(model)
+
+
+def test_the_token_is_read_only_for_a_new_connection(guarded, model, monkeypatch):
+    find, found = _server._owner.find, []
+    monkeypatch.setattr(_server._owner, "find", lambda *arguments: found.append(1) or find(*arguments))
+    assert call(model) and call(model)
+    assert len(found) == 1
+    _idle.close_all()
+    assert call(model)
+    assert len(found) == 2
 
 
 def test_whoever_takes_the_port_of_a_killed_server_gets_no_token(

@@ -147,7 +147,7 @@ def test_a_wrong_certificate_or_url_is_not_waited_for(founded, waits, tmp_path):
     founded.start("--tls-cert", certificate, "--tls-key", key)
     try:
         assert not waits(f"https://{founded.address}")
-        assert not waits(founded.address)
+        assert not waits(f"ftp://{founded.address}")
     finally:
         founded.kill()
     assert waits(f"https://{founded.address}")

@@ -19,7 +19,7 @@ from support.program import ALTHING
 from support.waiting import wait_until
 
 import althing_ledger as althing
-from althing_ledger import _server, _spool
+from althing_ledger import _idle, _server, _spool
 
 RANDOM = numpy.random.default_rng(7)
 TILE, MASK = RANDOM.random((4, 16, 16), dtype=numpy.float32), RANDOM.random((16, 16), dtype=numpy.float32)
@@ -159,6 +159,7 @@ def test_a_server_that_dies_during_a_check_is_asked_again(own, monkeypatch):
         os.kill(processes(own, " serve ")[0], signal.SIGKILL)
         return found
 
+    _idle.close_all()
     monkeypatch.setattr(_server, "_location", die_once)
     with pytest.raises(althing.NotAllowed, match="ended its grant"):
         althing.audited("forest")(pytest.fail)()

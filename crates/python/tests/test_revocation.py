@@ -53,7 +53,7 @@ def test_a_rejected_token_never_runs_the_model(ledger, model, monkeypatch):
 
 def test_a_malformed_setting_is_named(ledger, model, monkeypatch):
     monkeypatch.setattr("socket.socket", lambda *_: pytest.fail("it connected"))
-    urls = [("ALTHING_URL", url) for url in ("", ledger.address, f"http://{ledger.address}x")]
+    urls = [("ALTHING_URL", url) for url in ("http://", f"ftp://{ledger.address}", f"http://{ledger.address}x")]
     for name, value in [*urls, ("ALTHING_TOKEN", "“secret”"), ("ALTHING_TOKEN", "id\nsecret")]:
         with monkeypatch.context() as changed:
             changed.setenv(name, value)
