@@ -11,15 +11,31 @@ from typing import Any
 log = logging.getLogger("althing_ledger")
 
 STATUS_TIMEOUT = 15.0
-"""The most seconds that counting the records adds to a process's exit."""
+"""The most seconds that each `althing status` adds to a process's exit."""
 
 
-def warn_if_unanchored(program: str, ledger: Path, server_log: Path) -> None:
-    """Call this after the server has stopped."""
-    count = _count_unanchored(program, ledger)
-    if not count:
-        return
+def finish_after_server(program: str, ledger: Path, server_log: Path) -> None:
+    """Warns of the records that the server has not anchored, and confirms a stop that came too late for it."""
+    try:
+        # Offline, because a confirmation is a record too, which this server could not have anchored.
+        status = _status(program, ledger, "--offline")
+        if status["completeness"] and (count := status["completeness"]["not_anchored"]):
+            _warn_of_unanchored(count, ledger, server_log)
+        if status["stops"]:
+            _status(program, ledger)
+    except (OSError, RuntimeError, subprocess.TimeoutExpired, ValueError, LookupError):
+        log.warning(
+            "Could not tell whether the records in %s are anchored; run `althing records verify` on it.", ledger
+        )
 
+
+def _status(program: str, ledger: Path, *options: str) -> Any:
+    command = [program, "status", f"--ledger={ledger}", "--no-input", "--json", *options]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=STATUS_TIMEOUT)
+    return json.loads(done.stdout)
+
+
+def _warn_of_unanchored(count: int, ledger: Path, server_log: Path) -> None:
     option = f"--ledger {shlex.quote(str(ledger))}"
     remedy = f"Run `althing records anchor {option}`."
     failure = _last_failure(server_log)
@@ -40,19 +56,6 @@ def warn_if_unanchored(program: str, ledger: Path, server_log: Path) -> None:
     log.warning(
         "No anchor covers the last %s in %s, so a change could go unnoticed. %s %s", records, ledger, cause, remedy
     )
-
-
-def _count_unanchored(program: str, ledger: Path) -> int:
-    command = [program, "status", f"--ledger={ledger}", "--no-input", "--json"]
-    try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=STATUS_TIMEOUT)
-        completeness = json.loads(done.stdout)["completeness"]
-        return int(completeness["not_anchored"]) if completeness else 0
-    except (OSError, RuntimeError, subprocess.TimeoutExpired, ValueError, LookupError):
-        log.warning(
-            "Could not tell whether the records in %s are anchored; run `althing records verify` on it.", ledger
-        )
-        return 0
 
 
 def _last_failure(server_log: Path) -> dict[str, Any]:

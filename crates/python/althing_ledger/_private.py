@@ -20,7 +20,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
 
-from ._anchors import warn_if_unanchored
+from ._anchors import finish_after_server
 from ._file_locks import is_locked, lock_file
 
 SHUTDOWN_TIMEOUT = 15.0
@@ -84,7 +84,7 @@ class PrivateServer:
                 time.sleep(0.01)
             has_other_users = not self._is_stopping() and not self._can_lock_users(fcntl.LOCK_EX)
             if self._reached and not has_other_users:
-                warn_if_unanchored(find_program(), self.ledger, self._directory / "log")
+                finish_after_server(find_program(), self.ledger, self._directory / "log")
 
     def join(self) -> None:
         """Keeps the server from stopping until this process leaves or ends."""

@@ -185,6 +185,15 @@ def test_a_container_is_told_where_its_key_is_and_what_is_missing(machine):
     assert account(machine)["anchored"] == 2
 
 
+def test_a_job_that_is_denied_confirms_the_stop_without_a_false_alarm(machine):
+    python("-c", SET_UP_AND_CALL)
+    machine.run("stop", "forest", "--reason", "Unsafe")
+    errors = python("-c", SET_UP_AND_CALL).stderr
+    assert "NotAllowed" in errors and "No anchor" not in errors
+    [stop] = machine.run("status", "--offline")["confirmations"]
+    assert [member["outcome"] for member in stop["members"]] == ["stopped"]
+
+
 def test_a_quarterly_job_warns_once_of_unanchored_records_and_its_advice_works(machine, monkeypatch):
     assert "No anchor" not in python("-c", SET_UP_AND_CALL).stderr
     travel(monkeypatch, 92)
