@@ -93,6 +93,8 @@ class Call:
             given = about.pop("input")
             snapshot = given if isinstance(given, Input) else Input(subject, given)
             arguments = member("input", snapshot.json)
+            if snapshot.has_large_values:
+                about["input_form"] = "array_bytes"
             self._is_input_complete = snapshot.is_complete
             self._conversion_seconds = snapshot.seconds
         self._members = ", ".join(filter(None, [members(**about), arguments]))
@@ -284,7 +286,7 @@ def audited(
     raises `Unreachable` at once. A record that the server does not take is kept on disk, and "raise" then also raises
     `NotRecorded`. Streams are cut with `NotAllowed` when the model is revoked, or 30 seconds after the last answer.
     `record_as` turns a result, or each chunk of a stream, into what is recorded: for example `summarize_array`.
-    `input_as` turns each argument into what is hashed: for example `hash_arrays`, which is far faster for large arrays.
+    `input_as` turns each argument into what is hashed. Large arrays and frames are hashed by their bytes without it.
     If the content of an argument can't be hashed, a warning is logged once and the record is marked `missing-field`.
     """
     if on_failure not in ("wait", "raise"):

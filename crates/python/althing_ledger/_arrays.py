@@ -1,12 +1,12 @@
-"""Hashes of large arrays."""
+"""Hashes of arrays of any size."""
 
 from collections.abc import Mapping
-from hashlib import sha256
 from typing import Any
 
 from ._content import is_sparse
 from ._conversion import has_repeated_keys
 from ._interruptions import ignoring
+from ._large import as_numpy, is_numeric, mask_signature, signature
 
 
 def hash_arrays(value: Any) -> Any:
@@ -35,27 +35,3 @@ def _replace_arrays(value: Any) -> Any:
     if array is None or array.ndim == 0 or not is_numeric(array):
         return value
     return signature(array) | mask_signature(value)
-
-
-def as_numpy(value: Any) -> Any:
-    """Returns `None` for a value that is no array."""
-    # Files have a `detach` too, which makes them unusable.
-    is_tensor = hasattr(value, "detach") and hasattr(value, "cpu")
-    array = value.detach().cpu() if is_tensor else value
-    return array.__array__() if hasattr(array, "__array__") else None
-
-
-def is_numeric(array: Any) -> bool:
-    return array.dtype.kind in "biuf"
-
-
-def mask_signature(value: Any) -> dict[str, str]:
-    """Describes the mask of a NumPy masked array, if it hides anything."""
-    if not hasattr(value, "compressed") or not value.mask.any():
-        return {}
-    return {"mask_sha256": sha256(value.mask.tobytes()).hexdigest()}
-
-
-def signature(array: Any) -> dict[str, Any]:
-    content = array.data if array.flags.c_contiguous else array.tobytes()
-    return {"shape": list(array.shape), "dtype": str(array.dtype), "sha256": sha256(content).hexdigest()}

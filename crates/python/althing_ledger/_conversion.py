@@ -8,7 +8,7 @@ import re
 import sys
 from base64 import b64encode
 from collections import deque
-from collections.abc import AsyncIterator, Iterator, Mapping
+from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from numbers import Number
@@ -19,6 +19,7 @@ from uuid import UUID
 from ._content import describe_content, is_instance
 from ._fast_json import PLAIN_TYPES, dumps, shortcut
 from ._interruptions import ignoring, reraise_if_callers
+from ._large import is_large
 
 ADDRESS = re.compile(r" 0x[0-9a-fA-F]{6,}>")
 """The end of a default `repr`, and of those that imitate it."""
@@ -55,7 +56,10 @@ class Partial(dict[str, Any]):
 
 
 class Converter:
-    def __init__(self) -> None:
+    def __init__(self, replace_large: Callable[[Any], object] | None = None) -> None:
+        """Without `replace_large`, a large array or frame is written out like any other."""
+        self._replace_large = replace_large
+        self.has_replaced = False
         self.gaps: set[str] = set()
         """The values whose content the JSON may not cover."""
         self.opaque_types: set[str] = set()
@@ -74,6 +78,9 @@ class Converter:
         # Large arrays consist of these, so they skip the search for other types.
         if value is None or isinstance(value, (str, int, float)):
             return value
+        if self._replace_large and is_large(value):
+            self.has_replaced = True
+            return self.convert(self._replace_large(value))
         if (converted := shortcut(value)) is not None:
             return converted
         if type(value) in (list, tuple):

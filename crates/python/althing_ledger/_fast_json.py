@@ -26,8 +26,7 @@ def shortcut(value: Any) -> Any:
     if kind is datetime or kind is date or kind is _loaded("pandas", "Timestamp"):
         return value.isoformat()
     if kind is _loaded("numpy", "ndarray") and value.dtype.kind in "biuf" and value.dtype.char != "g":
-        has_few_values = value.itemsize == 1 or (value.itemsize == 2 and value.size >= 1 << 18)
-        if has_few_values and value.size >= MIN_TABLE_SIZE:
+        if value.itemsize == 1 and value.size >= MIN_TABLE_SIZE:
             return _NarrowArray(value)
         return value.tolist()
     return None
@@ -67,7 +66,7 @@ def _loaded(module: str, name: str) -> Any:
 
 
 class _NarrowArray:
-    """The JSON of an array of 8-bit or 16-bit numbers, such as an image or a mask."""
+    """The JSON of an array of 8-bit numbers, such as an image or a mask."""
 
     def __init__(self, array: Any) -> None:
         self._array = array
@@ -81,8 +80,7 @@ class _NarrowArray:
 def _write_by_table(array: Any) -> str:
     """Lays out the text with a fixed width for each number, padded with zero bytes, and then removes the padding."""
     numpy = sys.modules["numpy"]
-    bits = numpy.dtype(f"u{array.itemsize}")
-    every_value = numpy.arange(256**array.itemsize).astype(bits).view(array.dtype)
+    every_value = numpy.arange(256, dtype="uint8").view(array.dtype)
     table = numpy.array(json.dumps(every_value.tolist())[1:-1].encode().split(b", "))
 
     # Each element is followed by a separator, which closes and reopens one list for each axis that ends there.
@@ -94,7 +92,7 @@ def _write_by_table(array: Any) -> str:
     separators[(-1,) * depth] = b"]" * depth
 
     cells = numpy.empty(array.shape, dtype=[("number", table.dtype), ("separator", separators.dtype)])
-    cells["number"] = table.take(array.view(bits))
+    cells["number"] = table.take(array.view("uint8"))
     cells["separator"] = separators
     text: bytes = cells.tobytes().translate(None, b"\0")
     return "[" * depth + text.decode()

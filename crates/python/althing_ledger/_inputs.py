@@ -10,6 +10,7 @@ from typing import Any
 
 from ._conversion import Converter
 from ._interruptions import reraise_if_callers
+from ._large import by_bytes
 from ._warnings import warn_once
 
 
@@ -23,8 +24,9 @@ class Input:
 
         if input_as:
             arguments = {name: self._apply(input_as, value) for name, value in arguments.items()}
-        converter = Converter()
+        converter = Converter(by_bytes)
         self.json = converter.to_json(arguments)
+        self.has_large_values = converter.has_replaced
         for gap in sorted(converter.gaps):
             self._note_gap(gap)
         self.seconds = time.thread_time() - started

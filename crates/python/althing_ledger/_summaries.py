@@ -3,7 +3,6 @@
 The caller has asked not to store the arrays, so only values that are known to hold none are passed on.
 """
 
-import sys
 from collections import deque
 from collections.abc import Mapping
 from dataclasses import fields, is_dataclass
@@ -12,10 +11,10 @@ from hashlib import sha256
 from types import ModuleType
 from typing import Any
 
-from ._arrays import as_numpy, is_numeric, mask_signature, signature
 from ._content import describe_content, is_instance
 from ._conversion import Converter, Partial, has_complete_repr, type_name
 from ._interruptions import ignoring, reraise_if_callers
+from ._large import as_numpy, is_narrow_float, is_numeric, mask_signature, signature, stored_signature
 
 MAX_DEPTH = 32
 
@@ -110,18 +109,12 @@ def _read_array(value: Any) -> tuple[dict[str, Any], Any]:
 
     NumPy lacks bfloat16 and the 8-bit floats. They are hashed as stored, and float32 holds their values exactly.
     """
-    if is_instance(value, "torch.Tensor") and value.is_floating_point():
-        torch = sys.modules["torch"]
-        if value.dtype not in (torch.float16, torch.float32, torch.float64):
-            tensor = value.detach().cpu()
-            stored = tensor.flatten().clone(memory_format=torch.contiguous_format).view(torch.uint8).numpy()
-            dtype = str(tensor.dtype).removeprefix("torch.")
-            return signature(stored) | {"shape": list(tensor.shape), "dtype": dtype}, tensor.float().numpy()
+    if is_instance(value, "torch.Tensor") and is_narrow_float(value):
+        return stored_signature(value), value.detach().cpu().float().numpy()
 
     array = as_numpy(value)
-    if array.dtype.type.__module__ == "ml_dtypes" and "complex" not in str(array.dtype):  # JAX and TensorFlow
-        stored = array.ravel().view("uint8")
-        return signature(stored) | {"shape": list(array.shape), "dtype": str(array.dtype)}, array.astype("float32")
+    if is_narrow_float(array):
+        return stored_signature(array), array.astype("float32")
     if not is_numeric(array):
         raise TypeError(f"expected real numbers, found {array.dtype}")
     return signature(array), array

@@ -37,6 +37,7 @@ class _Delivered(NamedTuple):
     chunks: int
     length: int
     digest: Any
+    """`None` until the text is too long to keep."""
 
 
 class Transcript:
@@ -48,7 +49,7 @@ class Transcript:
         self._record = record
         self._hold = hold
         self._parts: list[str] = []
-        self._delivered = _Delivered(0, 0, sha256(b"["))
+        self._delivered = _Delivered(0, 0, None)
         self._adding = threading.Lock()  # Several threads may read one stream.
         self._failure: str | None = None
         """The name of the exception that the last read raised. The exception itself would keep the stream alive."""
@@ -93,10 +94,14 @@ class Transcript:
             before = self._delivered
             part = f", {text}" if before.chunks else text
             length = before.length + len(part)
-            digest = before.digest.copy()
-            digest.update(part.encode())
+            digest = None
             if length <= LONGEST:
                 self._parts[before.chunks :] = [part]
+            elif before.digest:
+                digest = before.digest.copy()
+                digest.update(part.encode())
+            else:
+                digest = sha256(f"[{''.join(self._parts[: before.chunks])}{part}".encode())
             self._failure = None
             self._delivered = _Delivered(before.chunks + 1, length, digest)
 

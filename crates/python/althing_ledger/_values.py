@@ -8,12 +8,16 @@ from typing import Any
 
 from ._conversion import Converter, described
 from ._interruptions import ignoring
+from ._large import by_bytes, sample
 from ._warnings import warn_once
 
 log = logging.getLogger("althing_ledger")
 
 LONGEST = 500_000
 """The longest value that is sent, in bytes. The server takes 1 MiB for a whole line."""
+
+MARGIN = 1.15
+"""The length of a large array's JSON is estimated from a sample, and an output that fits must stay readable."""
 
 
 def members(**values: object) -> str:
@@ -51,11 +55,28 @@ def member(name: str, text: str) -> str:
 
 def to_json(value: object) -> str:
     """Writes any value. Only the caller's own exceptions pass through."""
-    converter = Converter()
+    if type(value) is str:  # Most chunks of a stream are.
+        return json.dumps(value)
+
+    large: list[object] = []
+    converter = Converter(large.append)
     text = converter.to_json(value)
+    if large:
+        may_fit = len(text) + sum(map(_estimated_length, large)) <= LONGEST * MARGIN
+        converter = Converter()
+        if not may_fit or len(text := converter.to_json(value)) > LONGEST:
+            converter = Converter(by_bytes)
+            text = converter.to_json(value)
     for name in sorted(converter.opaque_types):
         warn_once(
             f"A value of type {name} has no JSON form, so its record shows a memory address in place of its content. "
             "Convert it first, for example to bytes or a dict. In `audited`, pass a record_as function that does so."
         )
     return text
+
+
+def _estimated_length(value: object) -> float:
+    with ignoring(Exception):  # Foreign conversions may raise anything. The value is then written out.
+        part, factor = sample(value)
+        return len(Converter().to_json(part)) * factor
+    return 0

@@ -23,9 +23,9 @@ def warn_if_slow(subject: str, conversion_seconds: float, call_seconds: float) -
         return
     _slow_subjects.add(subject)
     log.warning(
-        "Recording a call of %s took %.0f ms, and the call itself %.0f ms. For arrays, pass "
-        "input_as=althing.hash_arrays and record_as=althing.hash_arrays to `audited`. For a data frame or a file, "
-        "pass an input_as function that returns its array or a checksum. Either changes the input hashes.",
+        "Recording a call of %s took %.0f ms, and the call itself %.0f ms. For many small arrays, pass "
+        "input_as=althing.hash_arrays to `audited`, and for a long list or a file, a function that returns an array or "
+        "a checksum. Either changes the input hashes. For a long result, pass record_as=althing.hash_arrays.",
         subject,
         conversion_seconds * 1000,
         call_seconds * 1000,

@@ -18,7 +18,7 @@ from uuid import UUID
 import numpy as np
 import pandas as pd
 import pytest
-from conftest import AGENT, MODEL, Ledger
+from conftest import MODEL, Ledger
 from django.core.files.uploadedfile import SimpleUploadedFile
 from PIL import Image
 from scipy import sparse

@@ -15,7 +15,6 @@ from althing_ledger import _conversion, _inputs, _values, _warnings
 
 RANDOM = numpy.random.default_rng(107)
 IMAGE = RANDOM.integers(0, 256, (40, 50, 3), dtype="uint8")
-WIDE = RANDOM.integers(0, 1 << 16, (512, 512), dtype="uint16")
 
 
 @dataclass(eq=False)
@@ -28,11 +27,9 @@ AWKWARD = {
         f"{dtype}": IMAGE.astype(dtype)
         for dtype in ("uint8", "int8", "bool", "int64", "float32", "longdouble", "complex64")
     },
-    **{f"wide {dtype}": WIDE.view(dtype) for dtype in ("uint16", "int16", ">i2", "float16")},
     **{f"shape {shape}": IMAGE.reshape(shape) for shape in (-1, (-1, 1), (1, -1), (2, 1, 3, 1, -1, 1))},
     "transposed": IMAGE.T,
     "reversed": IMAGE[::-1, :, ::-1],
-    "wide and transposed": WIDE.T,
     "broadcast": numpy.broadcast_to(numpy.uint8(7), (70, 70)),
     "odd booleans": IMAGE.view("bool"),
     "empty": numpy.zeros((3, 0, 2), "uint8"),
