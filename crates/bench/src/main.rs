@@ -60,14 +60,15 @@ How long Althing takes beside programs that do a part of its work, as a table.
 Usage: cargo run --release -p althing-bench [-- PART]
 
 PART is ledgers, start-up, long-replay, footprint, readers, cedar, votes, enforcement, wrappers, clients, replicas,
-stops, urgent, plain-stop, idle, inventory, pages, records, recording, assessments, sharing, sharing-traffic or builds;
-all of them by default.
+stops, urgent, plain-stop, idle, inventory, pages, records, recording, assessments, sharing, sharing-traffic, models or
+builds; all of them by default.
 `builds PROGRAM...` compares other builds of althing with this one.
 `ledgers`, `stops`, `urgent`, `plain-stop`, `inventory`, `assessments`, `sharing` and `sharing-traffic` also measure
 another build if its PROGRAM follows. `start-up ENTRIES` sets the length of the long history, 100000 by default.
 `long-replay PROGRAM ENTRIES` compares with another build on a history of that length; both are optional.
 `recording PROGRAM LINES` does the same for a log of that length. `readers PROGRAM` measures another build instead.
-Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa.";
+Needs openssl, strace, Python 3 and 10 GB of disk. The comparisons with Cedar and OPA need cedarpy and opa, and `models`
+needs numpy, pandas and duckdb.";
 
 /// Number of members, each of whom votes once on each proposal.
 const MEMBERS: usize = 64;
@@ -124,6 +125,7 @@ fn run() -> Outcome {
         ("records", records::log),
         ("recording", records::recording),
         ("assessments", assessments::measure),
+        ("models", models),
         ("builds", builds::measure),
     ];
 
@@ -137,6 +139,19 @@ fn run() -> Outcome {
     println!("| Althing | beside | takes |\n| --- | --- | --- |");
     let mut parts = parts.iter().filter(|(name, _)| wanted(name));
     parts.try_for_each(|(_, part)| part())
+}
+
+/// Has a script time inputs of a real model's size, because most of them arrive through Python.
+fn models() -> Outcome {
+    let dir = new_dir()?;
+    let mut python = Process::new("python3");
+    python.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/models.py"));
+    python.arg(env::current_exe()?);
+    python.env(program::BENCHED, dir.path().join("status"));
+    match python.status()?.success() {
+        true => Ok(()),
+        false => Err("models.py failed".into()),
+    }
 }
 
 const OPENSSL: &str = "`openssl dgst -sha256`";
