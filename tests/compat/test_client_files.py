@@ -105,9 +105,10 @@ def move_state(host):
     return (servers / hashlib.sha256(former).hexdigest()).rename(servers / hashlib.sha256(present).hexdigest())
 
 
-def test_a_model_gets_no_second_ledger_by_a_relative_path(restored):
+def test_a_stopped_model_gets_no_second_ledger(restored):
     host = restored("founded")
     move_state(host)
+    host.run(f"stop {tour.MODEL} --reason Unsafe")
     script = f"""
 try:
     althing.init_ledger("second", model="{tour.MODEL}")

@@ -354,9 +354,9 @@ fn a_logged_model_is_found_in_any_spelling_and_no_spelling_evades_a_revocation()
         ("groq/short", "no-grant"),
     ];
     let rows = cases.map(|(model, _)| format!("{{\"model\":\"{model}\"}}\n"));
-    place.file("log.jsonl", rows.concat());
     place.file("none.json", "{}");
-    place.ok("record prediction log.jsonl --subjects none.json --lenient");
+    let line = "record prediction --subjects none.json";
+    place.run_with(line, rows.concat().as_bytes()).exits(0);
     let records = place.json_lines("records find");
     let calls = records
         .iter()

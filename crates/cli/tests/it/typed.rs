@@ -95,7 +95,7 @@ fn openssl_keys_are_imported_if_they_have_a_seed() {
     for name in ["default", "encrypted"] {
         assert_eq!(import(name).exits(0).json()["fingerprint"], expected);
     }
-    place.ok("init --name N --founder default");
+    place.ok("init --name N --founder default --passphrase-file passphrase");
     assert!(
         import("no-seed")
             .exits(1)

@@ -18,7 +18,7 @@ fn group() -> Year {
 }
 
 fn record(group: &Year, name: &str) {
-    let row = json!({"score": uuid::Uuid::new_v4()}).to_string();
+    let row = json!({"output": uuid::Uuid::new_v4()}).to_string();
     fs::write(group.one(name).home.join("log.jsonl"), row + "\n").unwrap();
     group.ok(name, "record prediction --subject urn:m:x log.jsonl");
 }

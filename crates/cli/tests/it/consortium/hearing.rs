@@ -229,11 +229,13 @@ fn a_follower_is_stale_while_its_host_hears_no_server() {
         fs::read_to_string(&contacts).is_ok_and(|text| text.matches("did:").count() == 3)
     });
     group.decide("authorize-model fresh --fresh-within 4s", &["a", "b", "c"]);
+    let token = read_token(&group, "a");
+    group.ok("spare", &format!("join {} --token {token}", group.url("a")));
 
     for name in ["b", "c", "d"] {
         group.stop(name);
     }
-    for name in ["a", "c"] {
+    for name in ["a", "spare"] {
         eventually(|| {
             group
                 .run(name, "check fresh")
@@ -245,7 +247,7 @@ fn a_follower_is_stale_while_its_host_hears_no_server() {
     assert_eq!(group.json("a", "status")["health"]["state"], "isolated");
     group.await_gauge("a", "replica_state{state=\"isolated\"}", 1);
     group.serve_with("d", &unreachable);
-    for name in ["a", "c"] {
+    for name in ["a", "spare"] {
         eventually(|| {
             group
                 .run(name, "check fresh --json")

@@ -82,7 +82,8 @@ fn a_log_whose_calls_are_in_time_undated_or_retracted_confirms_the_stop() {
     let stop_at = group.json("a", "status")["confirmations"][0]["decided_at"].take();
     group.set_clock("a", 20);
     group.import(&json!({"timestamp": stop_at, "output": 1}));
-    group.import(&json!({"output": 2}));
+    fs::write(group.one("a").home.join("undated"), "{\"output\": 2}\n").unwrap();
+    group.ok("a", "record prediction undated --subject urn:m:x --lenient");
     assert_eq!(group.evidence(), confirmed);
 
     let record = group.import_after(30);

@@ -129,7 +129,10 @@ fn policy(group: &Year) -> String {
 
 fn record(group: &Year) {
     let log = write(group, "log.jsonl", "{\"score\": 1}\n");
-    group.ok("b", &format!("record prediction --subject urn:m:x {log}"));
+    group.ok(
+        "b",
+        &format!("record prediction --subject urn:m:x {log} --lenient"),
+    );
 }
 
 /// Returns the file in which the outsider claims a new key, for `member` unless that is empty.

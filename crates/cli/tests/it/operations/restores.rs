@@ -38,7 +38,7 @@ fn record(place: &Place, person: &str) {
         format!("{{\"user\":\"{person}\",\"score\":1}}\n"),
     );
     let line = format!(
-        "record prediction --subject {TRIAGE} --person user --erasable --wait 60 log.jsonl"
+        "record prediction --subject {TRIAGE} --person user --erasable --wait 60 --lenient log.jsonl"
     );
     run_now(place, &line).exits(0);
 }

@@ -18,12 +18,17 @@ pub(super) fn place_without_limit() -> Place {
 fn place_with(limit: &str) -> Place {
     let place = Place::founded();
     place.pass("authorize-model small");
-    place.pass("authorize-model large");
-    place.pass("revoke-model large");
+    revoke_unused(&place, "model large");
     place.pass(&format!(
         "authorize-agent booker --scope tool=refill --scope tool=refund {limit}"
     ));
     place
+}
+
+/// Revokes a grant before it begins, so that a row needs no time to be judged.
+pub(super) fn revoke_unused(place: &Place, subject: &str) {
+    place.pass(&format!("authorize-{subject} --not-before 2020-06-01"));
+    place.pass(&format!("revoke-{subject}"));
 }
 
 /// Returns each record as `subject tool reason`, and removes the records.
@@ -76,7 +81,7 @@ fn rows_are_split_filtered_and_judged_under_the_subject_that_they_name() {
         ),
         (
             "prediction --model steps[*].model",
-            vec![json!({"steps": [{"model": "small"}, {"model": "large"}]})],
+            vec![json!({"steps": [{"model": "small"}, {"model": "large"}], "risk": 1})],
             Ok(models),
         ),
         (
@@ -115,7 +120,7 @@ fn rows_are_split_filtered_and_judged_under_the_subject_that_they_name() {
             ["a", "c", "b"]
                 .iter()
                 .zip(["small", "small", "large"])
-                .map(|(event, model)| json!({"event": event, "model": model}))
+                .map(|(event, model)| json!({"event": event, "model": model, "risk": 1}))
                 .collect(),
             Ok(models),
         ),
@@ -303,7 +308,8 @@ fn of_two_models_the_one_whose_scope_the_row_leaves_counts() {
     let place = Place::founded();
     place.pass("authorize-model small --scope environment=prod");
     place.pass("authorize-model spare --scope environment=test");
-    let row = json!({"model": "small", "response_model": "spare", "environment": "prod"});
+    let row =
+        json!({"model": "small", "response_model": "spare", "environment": "prod", "risk": 1});
     assert_eq!(
         judge(&place, "prediction", &row),
         "model:spare out-of-scope"
@@ -376,7 +382,7 @@ fn every_name_at_a_default_path_is_judged() {
         (json!({"model": "large-70b"}), RUN[0]),
         (json!({"model": "small:v2"}), RUN[0]),
         (
-            json!({"model": "small", "message": "Why does model=large fail?"}),
+            json!({"model": "small", "message": "Why does model=large fail?", "risk": 1}),
             RUN[0],
         ),
         (json!({"output": {"model": "large"}}), RUN[0]),
@@ -386,7 +392,7 @@ fn every_name_at_a_default_path_is_judged() {
         (json!({"model": "small-2024-08-06"}), "refused"),
         (json!({"model": "small:latest"}), "refused"),
         (
-            json!({"model": "other", "metadata": {"model": "small"}}),
+            json!({"model": "other", "metadata": {"model": "small"}, "risk": 1}),
             "no-grant",
         ),
     ];
@@ -424,8 +430,7 @@ fn a_name_that_is_not_listed_gets_one_warning() {
 #[test]
 fn every_call_at_a_default_path_is_judged_once() {
     let place = place();
-    place.pass("authorize-agent rogue");
-    place.pass("revoke-agent rogue");
+    revoke_unused(&place, "agent rogue");
     let (refill, large) = (
         json!({"name": "refill", "arguments": {}}),
         "agent:booker refill out-of-scope",

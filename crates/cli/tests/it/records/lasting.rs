@@ -434,7 +434,7 @@ fn forgetting_an_unknown_person_counts_the_records_that_still_name_them() {
     place.run_with(RECORD, br#"{"answer":"erik"}"#).exits(0);
     for name in ["erik", "ana"] {
         place
-            .run_with(&format!("{RECORD} --context user_id={name}"), b"{}")
+            .run_with(&format!("{RECORD} --context doctor={name}"), b"{}")
             .exits(0);
     }
     let told = place.run("records forget erik").exits(1);

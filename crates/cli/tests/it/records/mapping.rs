@@ -230,7 +230,7 @@ fn a_star_in_a_condition_stands_for_any_text() {
 #[test]
 fn a_star_in_the_where_option_is_plain_text_as_in_earlier_releases() {
     let place = place();
-    let rows = ["*", "a*", "ab", "[*]"].map(|url| json!({"url": url}));
+    let rows = ["*", "a*", "ab", "[*]"].map(|url| json!({"url": url, "risk": 1}));
     place.file("log", lines(&rows));
     for value in ["*", "a*", "[*]"] {
         place.ok(&format!(
@@ -332,7 +332,9 @@ fn an_import_warns_of_unmapped_names_and_reads_a_status_with_a_decimal_point() {
         take_verdicts(&place),
         [RUN[0], "model:large", "model:large"]
     );
-    let late = "model,Served Model\n".to_owned() + &"small,small\n".repeat(300) + "small,shadow\n";
+    let late = "model,Served Model,risk\n".to_owned()
+        + &"small,small,1\n".repeat(300)
+        + "small,shadow,1\n";
     place.file("other.csv", late);
     for options in ["--mapping m.toml", "--subject small"] {
         let told = place.ok(&format!("record prediction other.csv {options}"));
@@ -365,7 +367,10 @@ fn without_a_mapping_another_subject_in_a_field_that_is_not_read_is_never_grante
         );
     }
     let cases = [
-        (json!({"model": "small", "baseline_model": "spare"}), RUN[0]),
+        (
+            json!({"model": "small", "baseline_model": "spare", "risk": 1}),
+            RUN[0],
+        ),
         (
             json!({"model": "small", "result": {"best_model": "large"}}),
             RUN[0],
@@ -613,8 +618,7 @@ fn the_draft_of_a_known_platform_reads_like_its_preset() {
 #[test]
 fn names_and_tools_are_closed_lists() {
     let place = place();
-    place.pass("authorize-agent rogue");
-    place.pass("revoke-agent rogue");
+    super::calls::revoke_unused(&place, "agent rogue");
     let mapping = "version = 1\nmodel = ['model', 'answer']\nagent = 'agent'\ndefault_model = 'small'\n\
         [[calls]]\nname = 'tool'\narguments = 'args'\n\
         [names]\ntiny = 'small'\ntypo = 'smal'\nshadow = 'unapproved'\nlarge = 'unapproved'\n\

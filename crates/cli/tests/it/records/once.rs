@@ -88,7 +88,7 @@ fn a_call_about_another_person_is_no_repeat_but_that_of_a_forgotten_one_is() {
     let import = |name: &str, persons: &[&str]| {
         let row = |person| format!("2020-05-01,1,{person},{name}\n");
         let rows = String::from_iter(persons.iter().map(row));
-        let log = place.file(name, format!("at,request,patient,file\n{rows}"));
+        let log = place.file(name, format!("at,request,patient,output\n{rows}"));
         place.json(&format!("{RECORD} {log}"))["recorded"].clone()
     };
     assert_eq!(import("a", &["Anna", "Bo"]), 2);

@@ -613,6 +613,6 @@ fn a_list_of_spans_is_a_trace_unless_its_row_is_a_call() {
         place.ok(&format!("record prediction {}", place.file("log", text)));
         assert_eq!(take_verdicts(&place), [RUN[0], RUN[3]]);
     }
-    let call = json!({"time": place.now(), "model": "large", "spans": spans});
+    let call = json!({"time": place.now(), "model": "large", "spans": spans, "risk": 1});
     assert_eq!(judge(&place, "prediction", &call), RUN[2]);
 }
