@@ -54,26 +54,28 @@ fn a_host_is_stale_once_the_servers_that_it_cannot_hear_could_revoke() {
 }
 
 #[test]
-fn followers_are_as_stale_as_their_host_until_a_server_returns_or_is_withdrawn() {
-    for is_withdrawn in [false, true] {
+fn followers_are_as_stale_as_their_host_until_an_announced_installation_answers_or_withdraws() {
+    let remedies: [fn(&World); 3] = [
+        |world| world.start(1),
+        |world| {
+            world.cli(1, |node| node.sync()).unwrap();
+        },
+        |world| {
+            let withdrawn = world.cli(1, |node| Replication::of(node).withdraw_address());
+            withdrawn.unwrap();
+        },
+    ];
+    for remedy in remedies {
         let world = World::with_fleet(3, &[0, 3]);
         let answers = || [0, 3, 4].map(|machine| world.answer(machine, "fresh"));
         grant_with_limit(&world);
         world.stop(1);
         world.stop(2);
         world.wait(61);
-        // A command is not the server, which may have a revocation that the command has never heard of.
-        world.cli(1, |node| node.sync()).unwrap();
         world.settle();
         assert_eq!(answers(), ["host.silent"; 3]);
 
-        if is_withdrawn {
-            world
-                .cli(1, |node| Replication::of(node).withdraw_address())
-                .unwrap();
-        } else {
-            world.start(1);
-        }
+        remedy(&world);
         world.settle();
         assert_eq!(answers(), ["granted"; 3]);
     }
