@@ -224,7 +224,7 @@ impl PinnedHeads {
     pub fn advance(&self, path: &Path, head: &PinnedHead) -> Result<(), HeadError> {
         let is_copy = Installation::at(path).is_marked_copy();
         advance_file(self.path_file(path), head, is_copy)?;
-        // Whoever sends a copy can leave out its marks.
+        // The sender of a copy can leave out its marks.
         advance_file(self.ledger_file(head.ledger), head, true)
     }
 
