@@ -12,7 +12,7 @@ use crate::error::CliError;
 use crate::exit::ExitReason;
 use crate::output::{CliOutput, CommandReport};
 use crate::session::CliSession;
-use althing::internal::records::Mentions;
+use althing::internal::records::{Mentions, spooled_files};
 use althing::records::{RecordLog, RecordMark, RecordQuery, RecordsError};
 use althing_hosting::internal::forget_spooled;
 use althing_views::layout::{Text, escaped, plural};
@@ -162,12 +162,14 @@ pub fn run(
     }
 
     if let Some(dir) = session.memory().dir()
-        && let Ok(view) = session.view_for_lookups()
+        && spooled_files(dir, session.ledger_dir()).next().is_some()
     {
-        forget_spooled(dir, session.ledger_dir(), person, &view.state).map_err(|error| {
-            CliError::file(dir, &error)
-                .hint("the Python package's spool may still name the person; run this again")
-        })?;
+        let hint = "the Python package's spool may still name the person; remove the cause, and run this again";
+        let view = session
+            .view_for_lookups()
+            .map_err(|error| CliError::from(error).hint(hint))?;
+        forget_spooled(dir, session.ledger_dir(), person, &view.state)
+            .map_err(|error| CliError::file(dir, &error).hint(hint))?;
     }
     report.unreached = Unreached::find(&dirs, session);
 
